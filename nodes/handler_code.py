@@ -1,9 +1,11 @@
-"""Find the user's functions that handlers can call, and the statements in them worth reporting.
+"""Find the user's functions that handlers can call, for the report of lines that never ran.
 
-The search goes by name: a method counts if code that was already found mentions its name, and its
-class is a node's or is mentioned too. That is only an estimate, and no verdict depends on it. A
-function that it misses is left out of the report of unreached lines. The guards' scan is no use
-here, since it must err on the other side, and so takes every method of every class that it meets.
+The search goes by name. A method counts if code that was already found mentions its name, and if
+its class is a node's class or is mentioned too. This is only an estimate, and no verdict depends on
+it: a missed function is just left out of the report.
+
+The purity guards' `Scan` cannot serve here. It must never miss code, so it takes every method of
+every class that it meets.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from .support.records import record
 from .values.identity import attributes
 
 CONSTRUCTORS = ("__init__", "__post_init__")
-MAX_MEMBERS = 200  # of one collection; a table of functions is smaller
+MAX_MEMBERS = 200  # the most members read from one collection; tables of functions are smaller
 # The attributes that lead to the wrapped function. A cache is not followed: the function behind it
 # may have run before the search began.
 WRAPPERS: dict[type, tuple[str, ...]] = {
@@ -63,7 +65,7 @@ class HandlerFunction:
         return frozenset(line for _, _, line in self.code.co_lines() if line is not None)
 
     def lines_of(self, statement: ast.stmt) -> frozenset[int]:
-        """Return the lines that show that a statement ran; for a compound one, its header's."""
+        """Return a statement's executable lines. Of a compound statement, only the header's."""
         if isinstance(statement, ast.Match):
             last = statement.subject.end_lineno or statement.lineno
         elif body := getattr(statement, "body", None):
@@ -73,7 +75,7 @@ class HandlerFunction:
         return self.executable_lines.intersection(range(statement.lineno, last + 1))
 
     def line_groups(self) -> Iterator[frozenset[int]]:
-        """Yield the lines of each statement to watch. Without the source, each line is one."""
+        """Yield the lines of each statement. Without source, each line is its own statement."""
         if self.tree is None:
             return (frozenset([line]) for line in self.executable_lines)
         return map(self.lines_of, all_statements(self.tree.body))
@@ -91,7 +93,7 @@ class HandlerFunction:
 
 
 def all_statements(block: Sequence[ast.stmt]) -> Iterator[ast.stmt]:
-    """Yield the expected statements of a block and of the blocks inside it, in source order."""
+    """Yield the `expected_statements` of a block and of the blocks inside it, in source order."""
     for statement in expected_statements(block):
         yield statement
         for inner in inner_blocks(statement):
@@ -99,7 +101,7 @@ def all_statements(block: Sequence[ast.stmt]) -> Iterator[ast.stmt]:
 
 
 def inner_blocks(statement: ast.stmt) -> list[Sequence[ast.stmt]]:
-    """Return the blocks of a compound statement in order. A definition has code of its own."""
+    """Return the blocks of a compound statement in order, or [] for a nested `def` or `class`."""
     if isinstance(statement, SCOPES):
         return []
     clauses = (*getattr(statement, "handlers", ()), *getattr(statement, "cases", ()))
@@ -148,7 +150,7 @@ def handler_names(kind: type) -> list[str]:
     names = {name for name in HANDLERS if callable(getattr(kind, name, None))}
     if not names.issuperset(ACTION_PARAMETERS):
         names.difference_update(ACTION_PARAMETERS)
-    if issubclass(kind, Node):  # it restarts through `__init__`
+    if issubclass(kind, Node):  # a `Node` restarts through `__init__`
         names.discard("restart")
     return sorted(names)
 
@@ -175,7 +177,11 @@ def handler_functions(nodes: Iterable[object]) -> list[HandlerFunction]:
 
 
 class CallSearch:
-    """Collects names, and the classes and modules that may own them, until nothing is new."""
+    """A search, by name, for the functions that some nodes' handlers can call.
+
+    The constructor collects names, and the classes and modules that may own them, until it finds
+    nothing new. The result is in `functions`.
+    """
 
     def __init__(self, nodes: Sequence[object]) -> None:
         self.kinds = {node.kind if isinstance(node, Blueprint) else type(node) for node in nodes}
@@ -189,7 +195,8 @@ class CallSearch:
         }
         self.functions: dict[int, HandlerFunction] = {}  # by the address of their code
         self.names: set[str] = set()
-        # By a module's name, those in the functions that mention it. `self.runs` is no `util.runs`.
+        # For each module, the names used by the functions that mention the module. Only these are
+        # looked up in it, so that `self.runs` elsewhere is not mistaken for `util.runs`.
         self.module_names: defaultdict[str, set[str]] = defaultdict(set)
         self.prefixes: set[str] = set()  # as in `getattr(self, "on_" + kind)`
         self.owners: list[type | ModuleType] = []
@@ -208,13 +215,13 @@ class CallSearch:
         return self.is_users(kind.__module__, module_origin(kind.__module__))
 
     def named_members(self, owner: type | ModuleType) -> Iterator[object]:
-        """Yield the members that found code may use. An overridden method is not one of them."""
+        """Yield the members of `owner` that the code found so far names, unless overridden."""
         scopes = filter(self.is_users_class, owner.__mro__) if isinstance(owner, type) else [owner]
         members = {name: v for scope in reversed([*scopes]) for name, v in vars(scope).items()}
         names = self.names if isinstance(owner, type) else self.module_names[owner.__name__]
         prefixes = tuple(self.prefixes)
         for name, member in members.items():
-            # Special methods are also called by the checker, which copies and compares values.
+            # Skip special methods, which the checker also calls when it copies and compares values.
             if (name in names or name.startswith(prefixes)) and not name.endswith("__"):
                 yield member
 
@@ -240,11 +247,11 @@ class CallSearch:
             self.queue += [kind, *attributes(value).values()]
 
     def visit_class(self, kind: type) -> None:
-        """Add a class as an owner of names, with its handlers if it is a node's."""
+        """Add a user's class to `owners`, and queue its handlers if it is a node class."""
         if not any(map(self.is_users_class, kind.__mro__)):
             return
         self.owners.append(kind)
-        # A class node can change its class.
+        # Any subclass of `Node` counts, since a node can change its class.
         if kind in self.kinds or issubclass(kind, Node):
             self.queue += [getattr_static(kind, name, None) for name in handler_names(kind)]
         self.queue += [getattr_static(kind, name) for name in asyncio_callbacks(kind)]
@@ -254,7 +261,11 @@ class CallSearch:
                     self.visit_constructor(constructor)
 
     def visit_constructor(self, function: FunctionType) -> None:
-        """Follow what a constructor may store. The functions that it calls are not a handler's."""
+        """Queue the values that a constructor may store for handlers to use.
+
+        Functions that the constructor merely calls are skipped, since no handler calls them that
+        way.
+        """
         names = code_names(function.__code__)
         namespace = function.__globals__
         variables = mentioned_globals(function)
@@ -270,7 +281,7 @@ class CallSearch:
         self.mention(names, [value for name, value in variables.items() if name in names])
 
     def mention(self, names: set[str], values: Collection[object]) -> None:
-        """Note the names in one function, and queue the values of the globals among them."""
+        """Record the names that one function uses, and queue the values of its globals."""
         self.names |= names
         self.queue += values
         modules = [value for value in values if type(value) is ModuleType]
@@ -326,7 +337,7 @@ def code_names(code: CodeType) -> set[str]:
 
 
 def mentioned_globals(function: FunctionType) -> dict[str, object]:
-    """Return the globals that a function reads. An attribute with the name of one is not it."""
+    """Return the globals that a function names. An attribute of the same name does not count."""
     parts = nested_code(function.__code__)
     return {name: function.__globals__.get(name) for part in parts for name in global_names(part)}
 

@@ -1,4 +1,7 @@
-"""The handlers that a node may have, their signatures, and the error for a failed call."""
+"""The names and signatures of handlers: the methods of a node that are called for events.
+
+The functions here test whether a method fits a handler's signature, and build the error messages.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from .outcomes import HandlerCall
 from .runtime import RUNTIME_PACKAGES
 from .warning_codes import Code, CodedWarning
 
-PARAMETERS: Final = {  # of each handler, after self
+PARAMETERS: Final = {  # each handler's parameters, after self
     "start": "",
     "receive": "sender, message",
     "timers": "",
@@ -35,7 +38,7 @@ REQUIRED_HANDLERS: Final = ("receive", "timeout", "noted")  # must exist if thei
 MAY_DEFER: Final = ("receive", "timeout", "act")  # only these may return LATER
 MAY_BRANCH: Final = ("start", "receive", "timeout", "act")  # these may have several outcomes
 LINK_EVENTS: Final = ("link_up", "opened", "open_failed", "link_down")
-# These may have an outcome for each order of a set.
+# These handlers may have a different outcome for each iteration order of a set.
 MAY_ORDER: Final = (*MAY_BRANCH, *LINK_EVENTS, "returned")
 
 
@@ -72,7 +75,7 @@ def has_method(kind: type, name: str) -> bool:
 
 
 def has_user_method(kind: type, name: str) -> bool:
-    """As `has_method`, but a handler that a runtime's base class implements does not count."""
+    """Return whether a class has this method, and not from a base class of roamcheck's runtimes."""
     owner = next((base for base in kind.__mro__ if name in vars(base)), kind)
     return has_method(kind, name) and not owner.__module__.startswith((*RUNTIME_PACKAGES,))
 
@@ -104,7 +107,11 @@ def fits_method(kind: type, name: str, event: str) -> bool:
 def handler_error(
     where: HandlerCall | str, handler: Any, arguments: tuple[Any, ...], error: BaseException
 ) -> BaseException:
-    """Return the error to raise for a failed call: a wrong signature is misuse, not a bug."""
+    """Return the exception to raise for a handler call that has raised `error`.
+
+    A wrong signature gives a ModelError, since the model is invalid. A bug in the handler gives a
+    HandlerError. The checker's own errors are returned unchanged.
+    """
     # `where` reads "node.handler(arguments)".
     name = str(where).partition("(")[0].rpartition(".")[2]
     # A `returned` handler that sends the message again is called again, without end.

@@ -1,4 +1,8 @@
-"""The guards of the running call of a frozen node, for code that is not handed them."""
+"""Give helper code access to the purity checks (guards) of the user's function that is running.
+
+While a guarded function runs, such as an immutable node's handler, `ACTIVE` holds its guards. So
+the guards need not be passed down as an argument.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from .warning_codes import CodedWarning
 
 
 class CodeGuards(Protocol):
-    """What is known about the code of the running call; see `functions.FunctionGuards`."""
+    """The interface of the running call's guards, which `functions.FunctionGuards` implements."""
 
     sampled_sets: set[str]
     unsettled_sets: set[str]
@@ -28,6 +32,6 @@ ACTIVE = PerThread[CodeGuards]()
 
 
 def warn(warning: CodedWarning) -> None:
-    """Leave a warning about the running call, if it is a guarded one."""
+    """Record a warning with the guards of the running call. Do nothing if no guards are active."""
     if (guards := ACTIVE.value) is not None:
         guards.warn(warning)

@@ -1,10 +1,13 @@
-"""Divert the calls that shared libraries make to the C library, on 64-bit Linux.
+"""Redirect the calls that shared libraries make to the C library, on 64-bit Linux.
 
-A library calls `connect` through a *slot*, into which the dynamic linker has written its address.
-So another address in that slot diverts the call, whichever code in the library makes it.
+`native_sockets.py` uses this to keep checked code off the real network.
 
-A library may also be loaded in the middle of a call, as an ODBC driver is, and dial at once. For
-that case the C library's own table of symbols is changed, from which the linker fills new slots.
+A library calls a function such as `connect` through a *slot*: an entry of its global offset table,
+in which the dynamic linker stores the function's address. Writing another address there redirects
+all of that library's calls of the function.
+
+A library may also be loaded in the middle of a call, as an ODBC driver is, and connect at once. For
+that case the C library's own symbol table is changed, because the linker fills new slots from it.
 """
 
 from __future__ import annotations
@@ -57,7 +60,10 @@ class SharedObject(NamedTuple):
         return any(0 <= address - each.start < each.size for each in self.segments)
 
     def absolute(self, address: int) -> int:
-        """The linker makes the addresses of tables absolute, unless their segment is read-only."""
+        """Return a table's absolute address.
+
+        The linker has made the address absolute already, unless it lies in a read-only segment.
+        """
         return address if address >= self.base else address + self.base
 
     def write(self, address: int, value: int) -> None:
@@ -90,7 +96,7 @@ def protect(page: int, protection: int) -> None:
         raise OSError("the system does not let a library's tables be changed")
 
 
-@cache  # each check lists them twice, and a process may have hundreds
+@cache  # each check lists the loaded libraries twice, and a process may have hundreds
 def shared_object(path: bytes, base: int, table: bytes) -> SharedObject:
     segments = tuple(
         Segment(kind, flags, base + start, size)
@@ -100,7 +106,7 @@ def shared_object(path: bytes, base: int, table: bytes) -> SharedObject:
 
 
 def shared_objects() -> list[SharedObject]:
-    """Return all that the process has loaded."""
+    """Return every shared object that the process has loaded."""
     found = []
 
     def note(pointer: Any, _size: int, _data: object) -> int:
@@ -125,17 +131,18 @@ def slots(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]
     if DT_JMPREL in tags:
         relocations += ctypes.string_at(table(DT_JMPREL), tags[DT_PLTRELSZ])
     if DT_RELA in tags:
-        unnamed = tags.get(DT_RELACOUNT, 0) * RELOCATION.size  # most of them, and they come first
+        # Skip the relocations that name no symbol. They are the majority, and come first.
+        unnamed = tags.get(DT_RELACOUNT, 0) * RELOCATION.size
         relocations += ctypes.string_at(table(DT_RELA) + unnamed, tags[DT_RELASZ] - unnamed)
     found = []
-    if relocations:  # its slots are written later, so it must never be unloaded
+    if relocations:  # the library's slots are written later, so keep it loaded
         handle_of(shared.path)
     rows = [*RELOCATION.iter_unpack(relocations)]
     imported = {}
     for index in {info >> 32 for _, info, _ in rows}:
         entry = ctypes.string_at(table(DT_SYMTAB) + index * SYMBOL.size, SYMBOL.size)
         offset, _, _, section, _, _ = SYMBOL.unpack(entry)
-        if section == 0:  # it is defined elsewhere
+        if section == 0:  # another library defines the symbol
             imported[index] = ctypes.string_at(table(DT_STRTAB) + offset).decode(errors="replace")
     for offset, info, addend in rows:
         if (name := imported.get(info >> 32, "")) in names and not addend:
@@ -149,7 +156,10 @@ def handle_of(name: str | bytes) -> int:
 
 
 def linked_to(addresses: set[int], candidates: Iterable[SharedObject]) -> set[str]:
-    """Return the paths of the libraries that pointers or handles refer to, and of all they need."""
+    """Return the paths of the candidates that `addresses` refer to, and of their dependencies.
+
+    Each address is a pointer into a library, or the linker's handle of a library.
+    """
     unseen = {handle_of(shared.path): shared for shared in candidates}
     ordered = sorted(addresses)
     found = []
@@ -157,7 +167,7 @@ def linked_to(addresses: set[int], candidates: Iterable[SharedObject]) -> set[st
         spans = ((start, start + size) for _, _, start, size in shared.segments)
         if handle in addresses or any(bisect(ordered, a) < bisect(ordered, b) for a, b in spans):
             found.append(unseen.pop(handle))
-    for shared in found:  # which grows
+    for shared in found:  # the list grows during the loop
         entries = [*dynamic_entries(shared)]
         texts = shared.absolute(dict(entries)[DT_STRTAB])
         needed = {
@@ -188,9 +198,12 @@ def address_of(function: Any) -> int:
 
 @cache
 def exports(shared: SharedObject, names: Collection[str]) -> list[tuple[str, int]]:
-    """Return each of `names` that is defined here, with the address that holds its offset."""
+    """Return each of `names` that `shared` defines, with the address of the symbol's value.
+
+    That value is the function's offset from the library's base.
+    """
     tags = dict(dynamic_entries(shared))
-    symbols, texts = tags[DT_SYMTAB], tags[DT_STRTAB]  # the second begins where the first ends
+    symbols, texts = tags[DT_SYMTAB], tags[DT_STRTAB]  # the strings follow the symbols directly
     rows = SYMBOL.iter_unpack(
         ctypes.string_at(symbols, (texts - symbols) // SYMBOL.size * SYMBOL.size)
     )

@@ -1,8 +1,10 @@
-"""Detect common mistakes in a node class: handlers that are never called, and missing returns.
+"""Detect common mistakes in a user's node class: handlers that are never called, missing returns.
 
-Which methods are handlers follows from their names and signatures alone. This module reports those
-that look like one but are not. A mistake that is certain is an error. If the method may have
-another use, the model may be right, and gets a warning.
+A handler is a method that the checker calls for an event, such as `receive`. Only its name and
+signature make it one, so a misspelled handler would be ignored silently. A *frozen* node is
+immutable, and its handlers must return the new node.
+
+A certain mistake is an error. If the method may have another use, it only gets a warning.
 """
 
 from __future__ import annotations
@@ -50,7 +52,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .reachability import Scan
 
 LOOKUPS = frozenset({"getattr", "attrgetter", "methodcaller"})  # they take a name as a string
-ORDINARY_NAMES = ("stats", "state", "notes", "opener")  # near a handler's name, but no typing error
+ORDINARY_NAMES = ("stats", "state", "notes", "opener")  # like handlers' names, but no typos
 
 
 class LintProblem(NamedTuple):
@@ -72,9 +74,10 @@ def accepted_warnings(findings: Iterable[LintProblem]) -> list[CodedWarning]:
 
 
 class Mentions:
-    """The attribute names that occur in the code that some values lead to.
+    """The attribute names that occur in the code reachable from `roots`. Test a name with `in`.
 
-    A method that none of it names is dead code. That only chooses between an error and a warning.
+    A method whose name never occurs is dead code. The lint uses this only to choose between an
+    error and a warning.
     """
 
     def __init__(self, *roots: object, reads_large_libraries: bool = True) -> None:
@@ -89,7 +92,10 @@ class Mentions:
 
     @cached_property
     def method_code(self) -> list[tuple[CodeType, dict[str, Any]]]:
-        """The scan does not enter standard or bundled classes, from which a node may inherit."""
+        """The code and globals of every method of the root classes, including inherited methods.
+
+        `scan` misses the methods that a node inherits from standard or bundled classes.
+        """
         bases = [base for root in self.roots if isinstance(root, type) for base in own_bases(root)]
         methods = [getattr(m, "fget", m) for base in bases for m in vars(base).values()]
         functions = [method for method in methods if isinstance(method, FunctionType)]
@@ -100,7 +106,7 @@ class Mentions:
         return [*self.scan.code.values(), *self.method_code]
 
     def __contains__(self, name: str) -> bool:
-        # The methods usually settle it, and the scan of a large library takes a second.
+        # Try the methods first: they usually suffice, and scanning a large library takes a second.
         if any(name in code.co_names for code, _ in self.method_code):
             return True
         if any(name in code.co_names for code, _ in self.code):
@@ -120,7 +126,7 @@ class Mentions:
                 return True
             if "__wrapped__" in fields and fields["__wrapped__"] not in layers:
                 layers.append(fields["__wrapped__"])
-        # Classes, closures and the like hold a method just because it is defined.
+        # Skip classes, closures and modules, which hold a method just because it is defined.
         values = self.scan.visited.values()
         data = [v for v in values if not (callable(v) or type(v) in (CellType, ModuleType))]
         held = gc.get_referents(*data)
@@ -130,7 +136,7 @@ class Mentions:
 
 
 def own_bases(kind: type) -> list[type]:
-    """Return the classes that define a node's methods, with those that override last."""
+    """Return a node's class and its bases, except `object` and `Node`, with the bases first."""
     return [base for base in reversed(kind.__mro__) if base not in (object, Node)]
 
 
@@ -156,8 +162,8 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
         stem = name.lower().removeprefix("on").removeprefix("handle").strip("_")
         spelled = [event for event in METHODS if event.replace("_", "") == stem.replace("_", "")]
         missing = [event for event in (*similar, *spelled) if event not in owners]
-        # A handler that the class inherits may be the target of a misspelled override. Beside the
-        # handler itself, as `received` is beside `receive`, the name is deliberate.
+        # The method may be a misspelled override of an inherited handler. But if the class itself
+        # defines the handler, a similar name (`received` beside `receive`) is deliberate.
         inherited = [event for event in similar if owner is kind and event not in vars(kind)]
         if not missing and not inherited:
             continue
@@ -176,7 +182,8 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
                 f"{method} is never called; did you mean {event}?", code, subject=method
             )
             continue
-        # An event without its required handler is refused, and a base class may call a hook.
+        # Two cases need no warning. A missing required handler is an error once its event occurs.
+        # And the base class that has the real handler may call this method as a hook.
         is_harmless = event in REQUIRED_HANDLERS if missing else name in Mentions(owners[event])
         if fits and not is_harmless:
             yield LintProblem(
@@ -187,7 +194,7 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
 
 
 def unpaired_handlers(kind: type, pairs: Iterable[tuple[str, str]]) -> Iterator[LintProblem]:
-    """Warn of each method with a handler's name and signature that lacks its partner."""
+    """Warn of each handler that is defined without its partner. `pairs` has (handler, partner)."""
     for name, partner in pairs:
         if fits_method(kind, name, name) and not fits_method(kind, partner, partner):
             yield LintProblem(
@@ -224,7 +231,7 @@ def has_actions(kind: type) -> bool:
 
 
 def ignored_settings(node: Any, stored: Collection[str]) -> Iterator[str]:
-    """Yield "ignore" and "stubs" if the node's attribute of that name has the setting's form."""
+    """Yield each of "ignore" and "stubs" that the node defines as if it were a `Node` setting."""
     if names_attributes(value_of(node, "ignore"), stored):
         yield "ignore"
     if is_stub_table(value_of(node, "stubs")):
@@ -237,9 +244,10 @@ def is_stub_table(value: object) -> bool:
 
 
 def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[LintProblem]:
-    """Report each handler that Python finds on a node, although its class has no such method.
+    """Report each field, property or other attribute that looks like a handler but is no method.
 
-    Data may have a handler's name, such as a counter `sent`. So may whatever the code itself uses.
+    The checker never calls such an attribute. Mere data may have a handler's name, such as a
+    counter `sent`. So may an attribute that the user's code uses itself.
     """
     kind = type(node)
     is_frozen = not isinstance(node, Node)
@@ -250,7 +258,8 @@ def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[LintProblem]:
         subject: str | None = f"{kind.__name__}.{name}"
         is_error = True
         if has_method(kind, name):
-            # A class node's data is passed over, but a field would be called.
+            # A field hides the method. The checker skips such data on a `Node`, but on a frozen
+            # node it would call the field.
             description = "a field"
             is_handler = is_frozen and name in stored and not callable(getattr(node, name))
         elif name == "restart" and not is_frozen:
@@ -275,13 +284,13 @@ def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[LintProblem]:
             description = "a class attribute"
             is_handler = is_callable_as(value_of(node, name), name)  # from a descriptor
             is_error = name not in mentions
-        # Beside `timeout`, a frozen node's `timers` is meant as a handler, whatever it holds.
+        # If a frozen node has `timeout`, any attribute named `timers` is meant as a handler.
         if is_frozen and name == "timers" and has_method(kind, "timeout"):
             is_handler |= not has_method(kind, name) and (name in stored or member is not None)
             is_error |= name in stored or member is not None
         if is_handler:
             text = never_called(kind, name, description)
-            # A field is also noticed while a handler runs, and one text must have one code.
+            # A handler in a field is also reported at run time. Use the same code for both reports.
             code = stored_handler(kind, name).code if name in stored else Code.RESERVED_NAME
             yield LintProblem(text, None if is_error else code, subject)
 
@@ -289,7 +298,7 @@ def hidden_handlers(node: Any, mentions: Mentions) -> Iterator[LintProblem]:
 def value_of(node: Any, name: str) -> Any:
     try:
         return getattr(node, name)
-    except Exception:  # also data that is not defined in this state
+    except Exception:  # a property may be undefined in this state
         return None
 
 
@@ -381,7 +390,7 @@ def missing_returns(kind: type) -> Iterator[str]:
 
 
 def discarded_results(kind: type) -> Iterator[LintProblem]:
-    """Report each statement of a handler whose call has no effect, since its result is dropped."""
+    """Report each call in a handler that has no effect, because its result is discarded."""
     is_frozen = not issubclass(kind, Node)
     for name in HANDLERS:
         handler = getattr(kind, name, None)
@@ -420,13 +429,16 @@ def has_lossy_decorator(method: object) -> bool:
 
 @lru_cache(1024)
 def dropped_calls(tree: ast.FunctionDef | None) -> list[tuple[ast.expr, str]]:
-    """Return each unused expression that is, or begins with, a call, and the function's text."""
+    """Return the calls whose results a function discards, as (expression, text of the callee).
+
+    The expression is the call itself, or a tuple or list that begins with the call.
+    """
     parts = [] if tree is None else [*ast.walk(tree)]
     names = [part for part in parts if isinstance(part, ast.Name)]
     read = {part.id for part in names if isinstance(part.ctx, ast.Load)}
     calls = []
     for statement in parts:
-        if isinstance(statement, ast.Assign):  # counts only if to variables that are never read
+        if isinstance(statement, ast.Assign):  # counts only if its targets are never read
             if any(getattr(to, "id", None) in (None, "_", *read) for to in statement.targets):
                 continue
         elif not isinstance(statement, ast.Expr):

@@ -1,4 +1,8 @@
-"""The objects that a model's code and data lead to, and so may use during a check."""
+"""Find every object that the checked code can reach, and so may use during a check.
+
+The guards that prevent real side effects use this, for example to learn which C libraries a model
+can call.
+"""
 
 from __future__ import annotations
 
@@ -25,10 +29,13 @@ from .watches import ATOMS
 
 
 def reachable_values(model: object) -> Iterator[tuple[Any, Origin]]:
-    """Yield each object that a model leads to, with the origin of its class.
+    """Yield each object reachable from a model, with the `Origin` (user, library...) of its class.
 
-    Unlike `Scan`, this runs and imports nothing, enters what is harmless or sealed, and leaves out
-    what a node has stubbed. Raises LookupError if the model imports code that is not loaded yet.
+    Unlike `reachability.Scan`, this walk runs and imports nothing. It also enters the variables
+    declared `harmless` and the `sealed` packages, which `Scan` skips. It leaves out the names that
+    a node replaces through `stubs`.
+
+    Raises LookupError if the model imports code that is not loaded yet.
     """
     visited: dict[tuple[int, frozenset[str]], object] = {}
     queue: list[tuple[Any, frozenset[str]]] = [(model, frozenset())]
@@ -41,7 +48,7 @@ def reachable_values(model: object) -> Iterator[tuple[Any, Origin]]:
         is_class = issubclass(kind, type)
         owner: Any = value if is_class else kind
         origin = module_origin(getattr(owner, "__module__", None))
-        # A replaced `open` leads to `Diversions`, and so to every function that is replaced.
+        # Skip `Diversions`: a patched `open` refers to it, and it refers to every patched function.
         if origin is Origin.DIAGNOSTIC or kind is Diversions:
             continue
         yield value, origin
@@ -61,7 +68,7 @@ def reachable_values(model: object) -> Iterator[tuple[Any, Origin]]:
 
 
 def named_values(function: FunctionType, stubs: frozenset[str]) -> Iterator[object]:
-    """Yield the globals that a function under test names, and the members of modules."""
+    """Yield the globals, modules and module members that a user's or library's function names."""
     namespace = function.__globals__
     if not (origin := origin_of(namespace)).is_checked:
         return
@@ -80,7 +87,7 @@ def named_values(function: FunctionType, stubs: frozenset[str]) -> Iterator[obje
     if origin is Origin.USER and names & {"globals", "eval", "exec"}:
         yield namespace
     entered = set()
-    for value in values:  # which grows
+    for value in values:  # the list grows during the loop
         if not is_a(value, ModuleType) or names & REFLECTION or names.isdisjoint(own_dict(value)):
             yield value
         elif id(value) not in entered and origin_of(own_dict(value)).is_checked:

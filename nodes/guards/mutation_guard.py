@@ -1,4 +1,7 @@
-"""A frozen node is shared by many states, so a handler that changes it would corrupt them all."""
+"""Detect a handler that mutates its arguments, or a node that should be immutable (frozen).
+
+Many states of the search share one frozen node, so a mutation would corrupt them all.
+"""
 
 from __future__ import annotations
 
@@ -21,22 +24,26 @@ class MutationGuard:
     __slots__ = ("arguments", "can_unfreeze", "encoding", "guards", "node", "own")
 
     def __init__(self, node: Any, arguments: tuple[Any, ...]) -> None:
-        """Record their encodings (see `identity`)."""
+        """Record the values of the node and the arguments, encoded by `identity`."""
         self.node = node
         self.arguments = arguments
         self.own = node_identity(node)
         self.encoding = encoding = self.own + encode_tuple(arguments)
-        # Outside a network, as in a unit test, no scan vouches for the code.
+        # No guards are active outside a network, as in a unit test. The code has then not been
+        # scanned, so assume that it can bypass `frozen=True`.
         self.guards = guards = ACTIVE.value
         if guards is not None:
             guards.add_input(encoding)
         self.can_unfreeze = guards is None or guards.can_unfreeze
 
     def verify(self, where: object) -> None:
-        """Raise ModelError, naming the call `where`, if it has changed anything."""
+        """Raise ModelError if the call has changed its node, its arguments or shared state.
+
+        `where` names the call in the message.
+        """
         if self.can_unfreeze or MUTABLE in self.encoding:
             self.verify_input(where)
-        if self.guards is not None:  # now, because a second run could undo the change
+        if self.guards is not None:  # compare now, since a second run could undo the change
             self.guards.compare(where)
 
     def verify_input(self, where: object) -> None:

@@ -1,14 +1,15 @@
-"""Stop the sockets that C code uses by itself, as a database driver does.
+"""Keep C libraries, such as database drivers, off the real network during a check.
 
-Python sees none of that, and no list of drivers would be complete. But they all end in a few
-functions of the C library, so those are diverted; see `linkage.py`. A library that never calls them
-meets no refusal, whatever it could do.
+Python cannot see their socket calls, and no list of drivers would be complete. But all drivers end
+up in a few functions of the C library, such as `connect`. A library calls each through a *slot*
+that holds the function's address, and this module writes a replacement there (see `linkage.py`). A
+library that never makes such a call is not affected.
 
-No exception can pass through C code. So the call fails as if the network were down, and the
+No exception can pass through C code. So a forbidden call fails as if the network were down, and the
 exception is raised as soon as the library returns to Python.
 
-Afterwards each slot gets its former value. The exception is a library in which a thread was
-stopped: it still has the model's work in its queue, and will try again.
+After the check, each slot gets its former value back. A library stays diverted if a call by one of
+its own threads was refused, since that thread still has the model's work queued and will retry.
 """
 
 from __future__ import annotations
@@ -49,10 +50,12 @@ from .native_threads import (
 )
 from .outside import C_CALLS, C_LIBRARY
 
-# These have threads that the checker's host may need, as Jupyter needs pyzmq's and Spark those of
-# gRPC and pyarrow. `drivers.py` stops their use before a thread hears of it.
+# Libraries that are never diverted, since the host process may need their threads: Jupyter needs
+# pyzmq, and Spark needs gRPC and pyarrow. `drivers.py` stops the model's use of these libraries
+# before any work reaches a thread.
 LEFT_ALONE = ("zmq", "grpc", "kafka", "pyarrow")
-# These serve files too, and a diverted call needs the GIL. So only a TLS library's are diverted.
+# These functions write to files too, and a diverted call needs the GIL. So they are diverted only
+# in the TLS library.
 WRITES = ("write", "writev")
 TLS_LIBRARY = "libcrypto"
 NAMES = frozenset(C_CALLS)
@@ -61,12 +64,14 @@ ORIGINALS = {name: address_of(LIBC[name]) for name in C_CALLS}
 BINDINGS: dict[str, int] = {name: LIBC.dlsym(None, name.encode()) for name in C_CALLS}
 # No diverted function has more than six parameters, and each fits a register.
 SIGNATURE = CFUNCTYPE(c_long, *(c_long,) * 6, use_errno=True)
-LATE_LIBRARY = ""  # stands for any that is loaded in the middle of a C call
+LATE_LIBRARY = ""  # stands for any library that is loaded in the middle of a C call
 
-# Gets the function and the calling frame, and raises if the call must not happen.
+# A callback for calls made from Python. It gets the C function's name and the calling frame, and
+# raises to forbid the call.
 Listener = Callable[[str, FrameType, tuple[Any, ...]], object]
-# For a C thread that may work for the model. Gets the function, the library's file, and whether the
-# thread began during the check. Returns whether the call may happen.
+# A callback for calls by a C thread that may work for the model. It gets the function's name, the
+# library's file, and whether the thread began during the check. It returns whether to allow the
+# call.
 ThreadListener = Callable[[str, str, bool], bool]
 
 
@@ -88,29 +93,39 @@ class NativeSockets:
         self.callers: dict[int, str] = {}  # the library of each replacement, by its address
         self.passing: set[int] = set()  # the threads that are within an allowed call
         self.marks = cycle(MARKS)
-        self.mark: int | None = None  # of the threads that this check starts, if they have one
+        # The timer slack that identifies the threads started by this check (see
+        # `native_threads.py`), or None if they cannot be told apart.
+        self.mark: int | None = None
         self.older_threads: set[str] = set()
         self.models: dict[int, object] = {}  # by address
-        self.used: set[str] = set()  # the libraries that they lead to
-        # By library, the threads that might repeat a stopped call. None stands for all to come.
+        self.used: set[str] = set()  # the libraries reachable from `models`
+        # For each library, the threads that might repeat a refused call. None means every thread,
+        # including future ones.
         self.stopped: dict[str, set[str] | None] = {}
         atexit.register(self.disconnect_stopped)
 
     def begin(self, older_threads: set[str], has_run: bool) -> None:
-        """If the model has run already, it may have started threads that have no mark."""
+        """Start a check: record the existing threads, and choose a mark to identify new threads.
+
+        No mark is used if the model `has_run` already, since it may have started unmarked threads.
+        """
         self.older_threads = older_threads
         self.mark = None if has_run else next(self.marks)
 
     @contextmanager
     def serving(self, model: object) -> Iterator[None]:
-        """Note which C threads may work for a model that the present thread runs."""
+        """Record the C libraries that a model can reach, and mark the threads started in the block.
+
+        The C threads of those libraries, and the marked threads, count as working for the model.
+        """
         if id(model) not in self.models:
             self.models[id(model)] = model
-            # If no C thread is older than the check, the mark tells all.
+            # Skip the walk if every older thread is a Python thread. All C threads are then new, so
+            # their inherited mark shows whether the model started them.
             if not self.older_threads or self.older_threads - python_threads():
                 try:
                     self.use(reachable_addresses(model))
-                except Exception:  # it may lead anywhere
+                except Exception:  # assume that the model can reach every library
                     self.used |= {shared.path for shared in self.diverted}
         with marked(self.mark or own_mark()) as is_marked:
             if not is_marked:
@@ -126,7 +141,7 @@ class NativeSockets:
         self.use({LIBC.dlsym(ctypes.c_void_p(library._handle), os.fsencode(name))})
 
     def install(self) -> None:
-        """Divert the libraries that are loaded, and those that will be. It may be called again."""
+        """Divert all libraries, both loaded now and loaded later. It is safe to call this again."""
         for shared in shared_objects():
             if shared in self.diverted:
                 continue
@@ -142,7 +157,10 @@ class NativeSockets:
             libc.write(address, self.replacement(name, LATE_LIBRARY, ORIGINALS[name]) - libc.base)
 
     def fill(self, shared: SharedObject) -> None:
-        """Even a slot that is not diverted is filled, or the linker might do so on first use."""
+        """Write each of a library's slots: a replacement if `is_foreign`, else the real function.
+
+        An unfilled slot would be filled by the linker on first use, from the diverted symbol table.
+        """
         for name, address in slots(shared, NAMES):
             if self.is_kept(shared, address) or (name in WRITES and TLS_LIBRARY not in shared.path):
                 continue
@@ -180,7 +198,7 @@ class NativeSockets:
         self.used.clear()
 
     def disconnect_stopped(self) -> None:
-        """Python is about to end, so give the stopped threads a function that always fails."""
+        """At exit, make the socket calls of still diverted libraries fail without Python."""
         for shared in shared_objects() if self.stopped else ():
             for name, address in slots(shared, NAMES):
                 if name not in WRITES and self.is_kept(shared, address):
@@ -191,7 +209,7 @@ class NativeSockets:
 
         def replacement(*arguments: int) -> int:
             thread = get_native_id()
-            if thread in self.passing:  # a wrapper hands the call on
+            if thread in self.passing:  # a wrapper is forwarding a call that was allowed
                 return int(original(*arguments))
             if self.allows(name, library, sys._getframe().f_back, c_int(arguments[0]).value):
                 try:
@@ -202,7 +220,8 @@ class NativeSockets:
             if name == "getaddrinfo":
                 return _socket.EAI_FAIL
             if C_CALLS[name] == "socket.send":
-                # libpq would now wait for the server's explanation. The peer sees nothing of this.
+                # After a failed send, libpq would wait for the server's error message. So shut down
+                # the reading side, which the peer does not notice.
                 SIGNATURE(ORIGINALS["shutdown"])(arguments[0], _socket.SHUT_RD, 0, 0, 0, 0)
             ctypes.set_errno(errno.ENETUNREACH)
             return -1
@@ -231,7 +250,8 @@ class NativeSockets:
         stopped = self.stopped.get(library, set())
         may_serve_model = is_started or library in self.used
         if may_serve_model and not self.thread_listener(name, short_path(library), is_new):
-            # Any thread of a pool may try again, and so may one that an older thread starts.
+            # Any thread of a pool may retry the call, and so may a thread that an older thread
+            # starts later.
             if stopped is None or (is_new and own_mark() != self.mark):
                 self.stopped[library] = None
             else:
@@ -244,7 +264,7 @@ class NativeSockets:
 
 @cache
 def is_foreign(path: str) -> bool:
-    """Return whether a library's sockets are unknown to all other rules."""
+    """Return whether a library must be diverted, because no other guard covers its sockets."""
     root = None if is_user_path(path) else library_root(path)
     name = path.removeprefix(root) if root else os.path.basename(path)
     is_standard = os.path.basename(os.path.dirname(path)) == "lib-dynload"
@@ -253,13 +273,16 @@ def is_foreign(path: str) -> bool:
 
 
 def leads_outside(descriptor: int) -> bool:
-    """A library wakes its own threads through a pair of sockets, neither of which has a name."""
+    """Return whether a descriptor is a socket that may reach another process.
+
+    A pair of unnamed sockets does not count: a library uses such a pair to wake its own threads.
+    """
     address = (ctypes.c_ushort * 64)()
     for function in (LIBC.getsockname, LIBC.getpeername):
         size = c_int(ctypes.sizeof(address))
         if function(descriptor, address, ctypes.byref(size)):
-            return function is LIBC.getpeername  # else it is no socket
-        if address[0] == _socket.AF_NETLINK:  # it asks the kernel, as for the machine's addresses
+            return function is LIBC.getpeername  # if `getsockname` fails, it is no socket
+        if address[0] == _socket.AF_NETLINK:  # only queries the kernel, as for local addresses
             return False
         if size.value > ctypes.sizeof(ctypes.c_ushort):
             return True

@@ -1,14 +1,15 @@
-"""Tell the C threads that work for the model from those of its host, such as a pytest fixture's.
+"""Decide whether a thread of a C library works for the checked model or for the host process.
 
-Such a thread has no Python stack to say for whom it dials. So two other questions decide.
+The model's threads must not use the network, but the host's may, such as a pytest fixture's. A C
+thread has no Python stack that would show for whom it connects. So two other questions decide.
 
-Has the model started it? Linux records no parent of a thread, but a thread inherits its *timer
-slack*, the nanoseconds by which a sleep may end late. A check marks its own thread with an unusual
-value, and thereby all that descend from it.
+Did the model start the thread? Linux records no parent of a thread, but a thread inherits its
+*timer slack*, the nanoseconds by which a sleep may end late. A check *marks* its own thread with an
+unusual slack, which all descendants inherit.
 
-Can the model hand it work? One store to memory may do that, and no hook sees it. So every library
-counts that the model's code and data lead to. To count too many stops a thread with a warning,
-whereas to count too few would let the model dial.
+Can the model hand the thread work? One write to memory may do that, and no hook sees it. So every
+library that the model's code and data can reach counts as used. Counting too many libraries stops a
+thread with a warning, whereas counting too few would let the model connect.
 """
 
 from __future__ import annotations
@@ -49,11 +50,15 @@ def python_threads() -> set[str]:
 
 
 def reachable_addresses(model: object) -> set[int]:
-    """Return the pointers in the C objects that a model leads to, whichever binding made them."""
+    """Return the raw words of the objects reachable from a model, as possible C pointers.
+
+    Reading the memory finds pointers into a library whichever binding, such as ctypes, made them.
+    """
     addresses: set[int] = set()
     for value, origin in reachable_values(model):
         kind = type(value)
-        if issubclass(kind, type) and not value.__flags__ & HEAP_TYPE:  # it lies within its library
+        # A static type is stored inside the library that defines it.
+        if issubclass(kind, type) and not value.__flags__ & HEAP_TYPE:
             addresses.add(id(value))
         elif origin.is_checked or callable(value) or kind is ModuleType or is_c_data(kind):
             words = kind.__basicsize__ // ctypes.sizeof(ctypes.c_uint64)

@@ -1,4 +1,8 @@
-"""The calls by which Python code changes something outside its process, or ends that process."""
+"""List the calls by which Python code changes something outside its process, or ends the process.
+
+`barrier.py` blocks these calls while checked code runs. Each has a `Rule`, whose `applies` function
+gets the call's arguments and says whether this call is harmful.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,10 @@ TERMINALS = ("CON", "CONOUT$") if os.name == "nt" else ("/dev/stdout", "/dev/std
 OUTPUT_PATHS = (os.devnull, *TERMINALS)
 UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
 POOLS = ("concurrent.futures.thread", "concurrent.futures.process", "multiprocessing.pool")
-FIRST_VIRTUAL_DESCRIPTOR = 2**30  # of a program's disk; no real one is that large
+# The first descriptor of a simulated disk. No real descriptor is that large.
+FIRST_VIRTUAL_DESCRIPTOR = 2**30
 SYSTEM = "nt" if os.name == "nt" else "posix"
-# These are compiled on first use, as most checks meet no database.
+# These patterns are compiled on first use, since most checks use no database.
 READING_STATEMENT = r"""(?isx) (\s | --[^\n]*\n | /\*.*?\*/)*+
     ( SELECT | VALUES | EXPLAIN | ROLLBACK | WITH (?!.*\b(INSERT|UPDATE|DELETE|REPLACE\s+INTO)\b)
     | PRAGMA \s+ ("?\w+"?\.)? ( foreign_keys | busy_timeout | query_only | read_uncommitted
@@ -46,14 +51,18 @@ class Harm(Enum):
 class Rule(NamedTuple):
     name: str  # as users write it, also in `harmless`
     harm: Harm
-    # Gets the call's positional arguments. If some are missing, the rule applies.
+    # Says from a call's positional arguments whether the call is harmful. If an argument that this
+    # test needs is missing, the call counts as harmful.
     applies: Callable[..., object] = lambda *_: True
 
 
 def rules(
     harm: Harm, names: str, owner: str = "", public: str = "", **test: Any
 ) -> dict[str, Rule]:
-    """Return a rule for each of the names, by its path under `owner`."""
+    """Return a rule for each of the space-separated `names`, keyed by `owner + name`.
+
+    `public` replaces the prefix `owner` in the name that users see.
+    """
     return {owner + name: Rule((public or owner) + name, harm, **test) for name in names.split()}
 
 
@@ -66,7 +75,8 @@ def is_outside(descriptor: int, *_: object) -> bool:
     if descriptor in (1, 2) or not is_real(descriptor) or os.isatty(descriptor):
         return False
     for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
-        with suppress(AttributeError, OSError, ValueError):  # it may be in memory, or closed
+        # The stream may be in memory, or closed.
+        with suppress(AttributeError, OSError, ValueError):
             if stream is not None and is_same_file(descriptor, stream.fileno()):
                 return False
     return not is_same_file(descriptor, os.devnull)
@@ -96,7 +106,7 @@ def is_stream(value: object) -> bool:
 
 
 def opens_for_writing(path: Any, _mode: object, flags: int) -> bool:
-    if isinstance(path, int):  # it is open already
+    if isinstance(path, int):  # a descriptor, so the file is open already
         return False
     return bool(flags & WRITE_FLAGS) and os.fsdecode(path) not in OUTPUT_PATHS
 
@@ -117,7 +127,7 @@ def packs_into_a_file(_format: object, buffer: Any, *_: object) -> bool:
 
 
 def redirects_to_a_file(source: int, target: int, *_: object) -> bool:
-    """After `os.dup2(file, 1)`, a `print` would change that file."""
+    """Return whether `os.dup2` points stdout or stderr at a file, which `print` would change."""
     return target in (1, 2) and is_outside(source) and S_ISREG(os.fstat(source).st_mode)
 
 
@@ -173,7 +183,10 @@ def commits_to_disk(connection: Any, *_: object) -> bool:
 
 
 def is_called_by_pool(*_: object) -> bool:
-    """A pool that has an idle worker starts no thread for a job, but only queues it."""
+    """Return whether a thread or process pool made the current call of `SimpleQueue.put`.
+
+    A pool with an idle worker starts no thread for a job, so only the queuing reveals the job.
+    """
     frame = sys._getframe()
     while frame.f_back and str(frame.f_globals.get("__name__")).startswith(("roamcheck.", "queue")):
         frame = frame.f_back
@@ -185,19 +198,21 @@ SQL_METHODS: dict[str, Callable[..., bool]] = {
     "executemany": runs_on_disk,
     "executescript": runs_on_disk,
 }
-# These keep the data before they write it. If only that write were stopped, `close` would redo it.
+# These classes buffer their data. If only the write to the underlying file were blocked, `close`
+# would write the data again.
 COMPRESSORS = (
     *("gzip.GzipFile", "bz2.BZ2File", "lzma.LZMAFile", "compression.zstd.ZstdFile"),
     *("tarfile._Stream", "zipfile._ZipWriteFile"),
 )
 FILE_EVENTS = "chflags chmod chown link mkdir remove removexattr rename rmdir setxattr symlink"
 THREAD_STARTS = rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread.")
-# These need a real descriptor, so a runtime that simulates files is told of them.
+# These functions work only on real descriptors. They are intercepted so that a runtime with
+# simulated files learns of each call.
 DESCRIPTOR_USES = [
     f"{SYSTEM}.{name}"
     for name in ("dup2", "readv", "preadv", "pwritev", "fstatvfs", "set_blocking")
 ]
-# By audit event.
+# The rules for calls that raise an audit event (`sys.addaudithook`), by the event's name.
 EVENTS = {
     "open": Rule("open", Harm.FILE, opens_for_writing),
     **rules(Harm.FILE, f"{FILE_EVENTS} truncate utime lockf", "os."),
@@ -213,14 +228,14 @@ EVENTS = {
     "os.exec": Rule("os.exec", Harm.EXIT),
 }
 C_LIBRARY = "libc."
-# By function of the C library: the call of Python that does the same, as `harmless` names it.
+# Maps each function of the C library to the equivalent Python call, as `harmless` names it.
 C_CALLS = {
     **dict.fromkeys(("connect", "getaddrinfo"), "socket.connect"),
     **dict.fromkeys(("send", "sendto", "sendmsg", "sendmmsg", "write", "writev"), "socket.send"),
     "listen": "socket.listen",
     "shutdown": "socket.shutdown",
 }
-# By the functions that raise no audit event.
+# The rules for calls that raise no audit event, by the function's dotted name.
 FUNCTIONS = {
     **{
         f"_io.{kind}.write": Rule("file.write", Harm.FILE, writes_outside)
@@ -264,7 +279,7 @@ FUNCTIONS = {
     "_posixsubprocess.fork_exec": Rule("subprocess.Popen", Harm.PROCESS),
     **rules(Harm.SIGNAL, "alarm raise_signal setitimer pidfd_send_signal", "_signal.", "signal."),
     **rules(Harm.EXIT, "_exit abort", f"{SYSTEM}.", "os."),
-    **THREAD_STARTS,  # some releases of Python lack their event
+    **THREAD_STARTS,  # some releases of Python raise no audit event for these
     "_queue.SimpleQueue.put": Rule("Executor.submit", Harm.THREAD, is_called_by_pool),
 }
 if os.name == "nt":  # `shutil`, `subprocess`, `multiprocessing` and `asyncio` bypass `os` there

@@ -1,9 +1,12 @@
-"""Handlers may change a log, a mock or a `harmless` global, but a property must not read it.
+"""Warn if a property (a condition to check) reads an object that handlers change outside the state.
 
-Such an object is no part of the state. It holds what the search has happened to run, in any
-execution, and a memoized property does not even see it change. A log stays empty, since a check
-hides the handlers' output. A property may share a cache with the handlers, though. So an object
-that the property fills too only gets a trial (`trial.py`).
+Handlers may change a log, a mock, or a global that the user has declared `harmless`. Such an object
+mixes the effects of all executions that the search has tried, and a memoized property does not even
+see it change. A log also stays empty, since a check hides the handlers' output.
+
+A property may share a cache with the handlers, though. So if the property fills the object too, it
+gets a *trial* (`trial.py`): some of its calls are repeated, and only a different result leads to a
+warning.
 """
 
 from __future__ import annotations
@@ -25,14 +28,15 @@ from .reachability import Scan
 from .trial import Record, Trial
 from .watches import AttributeWatch, GlobalsWatch, Watch, is_same
 
-MAX_REPEATED = 200  # calls of each property
-NAMESPACES = (type, ModuleType, CellType)  # their changes are assignments to variables
+MAX_REPEATED = 200  # The most recorded calls of one property that are repeated.
+NAMESPACES = (type, ModuleType, CellType)  # a change to these is an assignment to a variable
 
 
 class FullScan(Scan):
-    """A scan that exempts nothing, and enters the objects that collect log records.
+    """A `Scan` that also enters `harmless` variables and the objects that collect log records.
 
-    With `names`, it finds the data to which code that uses only these names has access.
+    Given `names`, it enters no code, and follows only those attributes of plain objects that are in
+    `names`.
     """
 
     def __init__(
@@ -64,7 +68,7 @@ class FullScan(Scan):
 
 
 def is_plain_object(value: object) -> bool:
-    """Return whether a value's data is in attributes, which only code under test reads."""
+    """Return whether a value has a `__dict__`, and only classes of the user or of a library."""
     kinds = type(value).__mro__[:-1]
     is_own = all(module_origin(kind.__module__).is_checked for kind in kinds)
     return is_own and type(value).__dictoffset__ != 0
@@ -78,22 +82,27 @@ def log_sinks() -> Iterator[object]:
             scan = FullScan()
             scan.add("", (handler, type(handler)))
             for value in scan.visited.values():
-                # The code of a handler may also lead to constants, which are seldom empty.
+                # Yield only empty containers. A full one is probably a constant of the logging
+                # handler's code.
                 is_container = type(value) in (list, dict, set, deque, defaultdict, Counter)
                 if is_a(value, StringIO | Queue) or (is_container and not value):
                     yield value
 
 
 class OutsideReads:
-    """Watches all that the properties under `guards` can reach, from before the search."""
+    """Finds the properties under `guards` that read a log or a changed `harmless` object.
+
+    It must be created before the search, to record the first contents of what they can reach.
+    """
 
     def __init__(self, guards: FunctionGuards) -> None:
         self.guards = guards
-        # A log can be found later, but a `harmless` change shows only against earlier contents.
+        # With `harmless` variables, scan large libraries now too: a change shows only against
+        # earlier contents. A log can still be found later.
         self.scan = FullScan(lazy_beyond=None if guards.shared.harmless else guards.kinds)
         for function in guards.kinds:
             self.scan.add("", function)
-        # The guards also know the members of the nodes' classes that the properties name.
+        # Add what only the guards' scan found: the members of node classes that properties name.
         for watch in guards.shared.scan.watches:
             if id(watch.target) not in self.scan.visited and not isinstance(watch, GlobalsWatch):
                 self.scan.add_variable(watch.path, watch.target)
@@ -122,7 +131,10 @@ class OutsideReads:
         return [*self.found.values()]
 
     def is_written(self, watch: Watch) -> bool:
-        """Return whether a watch covers a log or a `harmless` change. The guards see to others."""
+        """Return whether the watched object is a log, or has a change that was declared `harmless`.
+
+        The purity guards handle all other changes.
+        """
         if id(watch.target) in self.sinks:
             return True
         shared = self.guards.shared
@@ -150,7 +162,7 @@ class OutsideReads:
         return next((name for watch, name in used.items() if watch not in filled), None)
 
     def used(self, changed: Sequence[Watch], names: set[str]) -> Iterator[tuple[Watch, str]]:
-        """Yield the watches to which code with these names has access, each with its variable."""
+        """Yield (watch, variable) for each of `changed` that code using `names` can read."""
         for watch in changed:
             if isinstance(watch, GlobalsWatch) or is_a(watch.target, NAMESPACES):
                 yield from ((watch, path) for path in named_changes(watch, names))
@@ -170,7 +182,7 @@ def named_changes(watch: Watch, names: set[str]) -> list[str]:
 
 
 def short_name(path: str) -> str:
-    """Leave out the function that a closure variable belongs to."""
+    """Return a variable's dotted path for messages, or only the name of a closure variable."""
     return last_name(path) if "<" in path else path
 
 
@@ -179,7 +191,10 @@ def last_name(path: str) -> str:
 
 
 def written_by(records: Sequence[Record], watches: Sequence[Watch]) -> list[Watch]:
-    """Return the watches whose objects these calls change, starting from their first contents."""
+    """Repeat the recorded calls, and return the watches whose objects the calls change.
+
+    The objects are first reset to their original contents, and are put back afterwards.
+    """
     latest = [watch.contents() for watch in watches]
     try:
         for watch in watches:

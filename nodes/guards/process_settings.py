@@ -1,11 +1,12 @@
-"""Find the settings of the process that the user's code both changes and reads back.
+"""Find the process-wide settings that the user's code both changes and reads back.
 
-The globals of the standard library are not watched, since it keeps many caches in them. So after
-`socket.setdefaulttimeout(3)` on one path, the state equals that of a path without the call, and
-the new value stays for all that the search runs later. To set a value is common, and harms no
-verdict by itself. The warning is for code that also asks for it.
+A *setting* is a value kept by the standard library. It has a dotted name, such as "sys.argv" or
+"socket.getdefaulttimeout".
 
-A *setting* is known by a dotted name, such as "sys.argv" or "socket.getdefaulttimeout".
+The checker does not watch the standard library's globals, since many are caches. Suppose that one
+execution calls `socket.setdefaulttimeout(3)`. The model's state does not show that call, and the
+new value leaks into every execution that the search runs later. Merely setting a value is common
+and harms no verdict. So only code that also reads the value gets a warning.
 """
 
 from __future__ import annotations
@@ -24,10 +25,12 @@ from roamcheck.nodes.support.inspection import is_a
 LOGGERS = "logging"  # stands for the settings of all loggers
 LOG_FIELDS = frozenset({"level", "disabled", "propagate", "filters", "handlers"})
 LOG_QUERIES = frozenset({"isEnabledFor", "getEffectiveLevel", "hasHandlers"})
-LOG_READERS = LOG_FIELDS | LOG_QUERIES | {"manager", "addFilter"}  # a filter is called by level
+# Names whose use reads a logger's settings. `addFilter` counts because the level decides whether a
+# filter is called.
+LOG_READERS = LOG_FIELDS | LOG_QUERIES | {"manager", "addFilter"}
 LOG_WRITERS = frozenset({"setLevel", "addHandler", "removeHandler", "addFilter", "removeFilter"})
-# By module, the functions that change a setting, each with the global through which it is read.
-# None stands for the attributes of loggers.
+# For each module, maps a function that changes a setting to the module's member that reads the
+# setting. None means that the setting is read through the attributes of loggers.
 SETTERS: dict[str, dict[str, str | None]] = {
     "csv": {"register_dialect": "list_dialects", "unregister_dialect": "list_dialects"},
     "gc": {"enable": "isenabled", "disable": "isenabled", "set_threshold": "get_threshold"},
@@ -44,7 +47,8 @@ SETTERS: dict[str, dict[str, str | None]] = {
     },
     "warnings": dict.fromkeys(("simplefilter", "filterwarnings", "resetwarnings"), "filters"),
 }
-# Output and imports are for all nodes, and the environment has a warning of its own.
+# Settings that get no warning here. The output streams and the import system are meant to be shared
+# by all nodes, and `os.environ` has a warning of its own.
 EXEMPT = frozenset(
     {"sys.stdout", "sys.stderr", "sys.path", "sys.modules", "sys.meta_path", "os.environ"}
 )
@@ -53,7 +57,7 @@ EXEMPT = frozenset(
 def reread_settings(
     functions: Iterable[Function], is_exempt: Callable[[str], bool]
 ) -> Iterator[str]:
-    """Yield each setting that the user's functions change and also read, with that place."""
+    """Yield "SETTING at PLACE" for each change of a setting that the user's functions also read."""
     changed: list[tuple[str, str]] = []
     read: set[str] = set()
     functions = [*functions]
@@ -89,7 +93,8 @@ class SettingUses:
             case ast.If(_, body, orelse) if all(map(self.only_logs, [*body, *orelse])):
                 return
             case ast.If(_, body, []) if any(map(adds_handler, body)):
-                node = ast.Module(body, [])  # `if not log.handlers:` only avoids a second one
+                # Skip the test, since `if not log.handlers:` only avoids adding a second handler.
+                node = ast.Module(body, [])
             case ast.Subscript(target, _, ast.Store() | ast.Del()) if self.change(target):
                 return
             case ast.Attribute(_, _, ast.Store() | ast.Del()) if self.change(node):
@@ -119,13 +124,16 @@ class SettingUses:
         return is_logging(statement)
 
     def change(self, target: ast.expr) -> bool:
-        """Note a change to what an expression names. Return whether that is a setting."""
+        """If `target` names a setting, record a change of that setting and return True."""
         if (name := self.setting(target)) is not None:
             self.changed.append((name, target.lineno))
         return name is not None
 
     def setting(self, node: ast.expr) -> str | None:
-        """Return the name of an attribute of a logger, or of a module that is not watched."""
+        """Return the name of the setting that an expression refers to, or None.
+
+        A setting is an attribute of a logger, or of an unwatched module such as `sys`.
+        """
         if not isinstance(node, ast.Attribute):
             return None
         if node.attr in LOG_QUERIES:
@@ -138,7 +146,7 @@ class SettingUses:
         return None
 
     def value(self, node: ast.expr) -> object:
-        """Return the constant that an expression gives, or None. Any logger stands for another."""
+        """Return a constant expression's value, or None. `getLogger` gives the root logger."""
         match node:
             case ast.Name(name):
                 return self.scope.get(name)

@@ -1,7 +1,11 @@
-"""Find the code and the data outside a node that its handlers can reach.
+"""Find the code and data outside a node, such as globals, that the node's handlers can reach.
 
-The scan follows the names that bytecode uses, not whole modules. Whatever else a test module or a
-notebook imports or defines is therefore neither visited nor watched.
+Handlers must not change such data, because it is no part of the state that the checker searches. So
+each mutable object that is found gets a *watch*, which records its contents to detect changes.
+
+The scan follows the names that bytecode uses, not whole modules. So whatever else a test module or
+a notebook defines is neither visited nor watched. Code *under test* is the user's or a third-party
+library's. A *sealed* package, such as SQLAlchemy, is run but never scanned.
 """
 
 from __future__ import annotations
@@ -68,37 +72,38 @@ WRAPPERS: dict[type, tuple[str, ...]] = {
     CodeType: (),
     io.TextIOWrapper: (),
 }
-# The attributes in which a function that is not under test keeps some that may be.
+# The attributes in which a wrapper that is not under test, such as one from `singledispatch`, keeps
+# functions that may be under test.
 HELD_FUNCTIONS = ("__wrapped__", "registry", "acyclic_parts")
-# Immutable objects that classes often hold. A watch would take the slow pickle protocol.
+# Immutable types whose instances classes often hold. They are skipped, since watching them would
+# need the slow pickle protocol.
 STATELESS = frozenset({MethodDescriptorType, TupleField, UnionType, WrapperDescriptorType})
-# Their instances are immutable, although some cache derived values in attributes.
+# Modules whose objects are immutable, although some cache derived values in attributes.
 VALUE_MODULES = frozenset(
     {"typing", "typing_extensions", "dataclasses", "re", "pathlib", "ipaddress", "_struct"}
     | {"datetime", "inspect", "attr", "pydantic", "pydantic_core", "os"}
 )
 DYNAMIC_IMPORT = frozenset({"__import__", "import_module", "modules"})
 REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
-# Tables, mappers and statements describe data, and hold none. They are completed together with the
-# globals of their sealed package, so they must be shared with those, wherever they are kept.
+# SQLAlchemy's tables, mappers and statements describe data, but hold none. SQLAlchemy completes
+# them together with its own globals, which all nodes share. So these objects must be shared too,
+# wherever they are stored.
 DECLARATIONS = ("sqlalchemy.sql.", "sqlalchemy.orm.", "sqlalchemy.ext.associationproxy")
-# The exceptions, which hold connections and rows.
+# The modules within DECLARATIONS whose objects do hold state: connections and rows.
 SESSIONS = tuple(f"sqlalchemy.orm.{name}" for name in ("session", "scoping", "identity", "state"))
 
 
 class Scan:
-    """Finds the code and mutable objects that some values lead to, and watches them for changes.
+    """Finds the code and mutable objects reachable from some values, and watches them for changes.
 
-    The walk is breadth first, in an order that is the same in every process. A `path` is a value's
-    dotted name in messages. `is_harmless(path)` says whether the user allows that variable to
-    change. Without `follows_code`, functions, classes and modules are not entered. Code *under
-    test* is the user's or a third-party library's.
+    The walk is breadth first, in the same order in every process. A `path` is a value's dotted name
+    in messages. `is_harmless(path)` says whether the user allows that variable to change. If
+    `follows_code` is false, functions, classes and modules are not entered. The code of the
+    packages in `sealed` is never entered (see `programs/sealing.py`).
 
-    The code of the packages in `sealed` is not entered either; see `programs/sealing.py`.
-
-    One name of networkx leads to thousands of functions, of which a property runs a dozen. Given
-    the model's own functions and classes as `lazy_beyond`, the code of any other large library is
-    left for `add_running`.
+    `lazy_beyond` saves time: one name of networkx leads to thousands of functions, of which only a
+    dozen may run. Pass the model's own functions and classes. A large library that defines none of
+    them is then scanned only as its code runs, through `add_running`.
     """
 
     def __init__(
@@ -109,10 +114,10 @@ class Scan:
         lazy_beyond: Iterable[object] | None = None,
     ) -> None:
         self.own_packages = None if lazy_beyond is None else {*map(package_of, lazy_beyond)}
-        self.postponed: set[str] = set()  # the libraries of which code has been left out
+        self.postponed: set[str] = set()  # the libraries whose code is scanned only as it runs
         self.sealed = sealed
         self.sealed_met: set[str] = set()
-        self.sealed_paths: tuple[str, ...] = ()  # how those within a sealed object begin
+        self.sealed_paths: tuple[str, ...] = ()  # prefixes of the paths inside sealed objects
         self.sealed_objects: dict[str, object] = {}  # by path
         self.is_harmless = is_harmless
         self.follows_code = follows_code
@@ -121,9 +126,11 @@ class Scan:
         self.variables: list[tuple[str, object]] = []  # globals, class attributes and defaults
         self.watches: list[Watch] = []
         self.namespaces: dict[int, GlobalsWatch] = {}  # by the address of a module's globals
-        self.modules: list[ModuleType] = []  # those that the code holds as values
-        self.module_globals: list[tuple[dict[str, Any], bool]] = []  # of each: is it the user's?
-        self.attributes: dict[str, bool] = {}  # the names that it uses in them: is one assigned?
+        self.modules: list[ModuleType] = []  # the modules that the code holds as values
+        # For each of `modules`: its globals, and whether it is the user's.
+        self.module_globals: list[tuple[dict[str, Any], bool]] = []
+        # Each attribute name that the scanned code uses, and whether any code assigns to it.
+        self.attributes: dict[str, bool] = {}
         self.queue: deque[tuple[str, object]] = deque()  # (path, value) pairs still to visit
         self.is_in_handler = False
 
@@ -135,11 +142,11 @@ class Scan:
     def add_running(
         self, code: CodeType, namespace: dict[str, Any], may_have_stubs: bool = True
     ) -> None:
-        """Scan code that a running handler is about to execute. `namespace` is its globals.
+        """Scan code that a running handler is about to execute. `namespace` is the code's globals.
 
-        The top-level function or class that contains the code is scanned too. Meanwhile
-        `is_in_handler` keeps callable globals from being watched for rebinding, since a stub may
-        have replaced them for the duration of the handler.
+        The top-level function or class that contains the code is scanned too. If `may_have_stubs`,
+        callable globals are not watched for rebinding, since stubs may replace them while the
+        handler runs.
         """
         self.is_in_handler = may_have_stubs
         try:
@@ -150,7 +157,7 @@ class Scan:
             self.is_in_handler = False
 
     def finish(self) -> None:
-        """Visit the queued values, and those that they add, once each."""
+        """Visit values until the queue is empty, each value only once."""
         while self.queue:
             path, value = self.queue.popleft()
             if type(value) not in ATOMS and id(value) not in self.visited:
@@ -190,7 +197,8 @@ class Scan:
                 return
             self.sealed_paths += f"{path}.", f"{path}["
             self.sealed_objects[path] = value
-        # The sets of a restored node belong to a subclass that the checker defines.
+        # Treat the checker's own subclasses of `set` as sets: nodes restored from a state hold
+        # those.
         if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
             # Calls of the `random` module's generator are refused separately, by the profile hook.
             if value is GLOBAL_RANDOM or not has_watchable_state(kind):
@@ -229,8 +237,9 @@ class Scan:
         for name, value in defaults(function):
             self.add_variable(f"{path}.{name}", value)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-            # Lazy annotations see the class body through this cell. The class has its own watch.
-            # If `slots=True` has replaced the class, the collector empties this dict at any time.
+            # Skip the cell through which lazy annotations see the class body, since the class has
+            # its own watch. If `slots=True` has replaced the class, the garbage collector may also
+            # empty this cell's dict at any time.
             if name == "__classdict__":
                 continue
             self.add_variable(f"{path}.{name}", *read_cell(cell))
@@ -251,7 +260,7 @@ class Scan:
         return is_large
 
     def postponed_globals(self) -> Iterator[object]:
-        """Yield the values that the code which was left out may name."""
+        """Yield all globals of the `postponed` libraries, whose unscanned code may use any."""
         for name, module in [*sys.modules.items()] if self.postponed else ():
             if top_level(name) in self.postponed:
                 yield from own_dict(module).values()
@@ -263,13 +272,13 @@ class Scan:
         for code in nested_code(outer):
             self.code[id(code)] = code, namespace
             names = dict.fromkeys(global_names(code))
-            # Such code can reach globals that its bytecode does not name.
+            # Code that calls these can reach globals that its bytecode does not name.
             if not {"globals", "eval", "exec"}.isdisjoint(names):
                 self.add_all_globals(code, namespace)
             for name in names:
                 self.add_global(namespace, name)
                 module = namespace.get(name)
-                # Likewise for `getattr(module, name)` and the like.
+                # `getattr(module, name)` and the like can reach any global of that module.
                 if type(module) is ModuleType and not REFLECTION.isdisjoint(code.co_names):
                     self.add_all_globals(code, vars(module))
             assigned = {*assigned_attributes(code)}
@@ -290,7 +299,10 @@ class Scan:
                     self.add_global(namespace, name)
 
     def add_attribute(self, name: str, is_assigned: bool = True) -> None:
-        """Add an attribute name. Its owner is unknown, so it is looked up in every module met."""
+        """Record an attribute name, and watch the global of that name in every module found so far.
+
+        Bytecode does not say which object has the attribute, so any module might.
+        """
         is_new = name not in self.attributes or (is_assigned and not self.attributes[name])
         if is_new and not name.endswith("__"):
             self.attributes[name] = is_assigned
@@ -299,9 +311,10 @@ class Scan:
                     self.add_global(namespace, name)
 
     def may_appear(self, name: str, namespace: dict[str, Any]) -> bool:
-        """In the user's modules, an assignment or `__getattr__` may add a global.
+        """Return whether an assignment or a module's `__getattr__` may create the global `name`.
 
-        To watch every name in every such module would take minutes for a large project.
+        Only such missing names are watched in the user's modules. Watching every name in every
+        module would take minutes for a large project.
         """
         return self.attributes[name] or "__getattr__" in namespace
 
@@ -337,7 +350,7 @@ class Scan:
 
 
 class Checkpoint:
-    """How far a scan had got, so that it can forget the objects that it has met since."""
+    """A saved position of a `Scan`. `restore` makes the scan forget what it has found since."""
 
     def __init__(self, scan: Scan) -> None:
         self.scan = scan
@@ -356,9 +369,11 @@ class Checkpoint:
         return [code for code, _ in islice(self.scan.code.values(), self.code, None)]
 
     def can_restore(self) -> bool:
-        """New source and new globals must stay, and they may lead to any of the new objects.
+        """Return whether the scan has found no new source code or names since the checkpoint.
 
-        A model has only so many of those. But `@dataclass` generates code each time that it runs.
+        Such finds must be kept, and they may lead to any of the new objects. A model has only
+        finitely many of them. Generated code does not count, since `@dataclass` generates more on
+        every run.
         """
         has_source = any(not code.co_filename.startswith("<") for code in self.new_code())
         return not has_source and self.names == self.count_names()
@@ -386,7 +401,7 @@ def package_of(value: Any) -> str:
 
 
 def is_sealed(module: object, packages: Collection[str]) -> bool:
-    """Return whether a module belongs to one of `packages`. A namesake of the user's does not."""
+    """Return whether a module is a library's and is in `packages`. A user's module never is."""
     return top_level(str(module)) in packages and module_origin(module) is Origin.LIBRARY
 
 
@@ -411,20 +426,21 @@ def defaults(function: FunctionType) -> Iterator[tuple[str, object]]:
 
 
 def imported_modules(code: CodeType, namespace: dict[str, Any]) -> Iterator[object]:
-    """Yield the modules that `code` imports when it runs, importing them now.
+    """Yield the modules that `code` would import when it runs, and import them now.
 
-    Their constants must have names before the first state is frozen or thawed. The optional
-    dependencies of a library are left alone, and found if their code runs.
+    The modules' constants must be registered by name before the first node is stored as a state or
+    restored from one. A library's optional dependencies are not imported. They are found later if
+    their code runs.
     """
     # With `import_module` or `sys.modules`, any string constant may name a module.
     if not DYNAMIC_IMPORT.isdisjoint(code.co_names) and origin_of(namespace) is Origin.USER:
         names = [name for name in (namespace.get("__name__"), *code.co_consts) if type(name) is str]
         yield from map(sys.modules.get, names)
     for name, members, level in imports(code):
-        # Within the same package.
+        # Whether the import stays within the code's own package.
         is_internal = level or top_level(name) == top_level(str(namespace.get("__name__")))
         if is_internal or (origin_of(namespace) is Origin.USER and module_origin(name).is_checked):
-            with suppress(Exception, SystemExit):  # the handler will raise it again
-                # For `import a.b` this returns the package `a`, so the module itself follows.
+            with suppress(Exception, SystemExit):  # the handler's own import will raise again
+                # For `import a.b`, `__import__` returns the package `a`, so yield `a.b` as well.
                 yield __import__(name, namespace, None, members, level)
                 yield None if level else sys.modules.get(name)

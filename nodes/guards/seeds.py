@@ -1,7 +1,8 @@
-"""Tell a `random.Random` that code has seeded from one that the system has.
+"""Find out whether a `random.Random` was given a seed by code, or was seeded by the system.
 
-Both are copied with their node, so a search sees one sequence of numbers. That is exact for the
-first, and hides all other sequences of the second.
+A generator is copied with the node that holds it, so the checker sees only one sequence of its
+numbers. That is exact for a fixed seed. Without one, a real run may draw any sequence, so the user
+gets a warning.
 """
 
 from __future__ import annotations
@@ -9,21 +10,24 @@ from __future__ import annotations
 import _random
 from functools import lru_cache
 
-WORDS = 624  # in the state of a Mersenne Twister
+WORDS = 624  # the number of 32-bit words in the state of a Mersenne Twister
 MASK = 2**32 - 1
 TOP = 2**31
 TWIST = 0x9908B0DF
-MAX_TWISTS = 64  # each gives 624 words; a generator that was used more counts as unseeded
-GETSTATE = _random.Random.getstate  # before a program's step can replace it
-VERDICTS: dict[int, bool] = {}  # of `has_seed`, by the hash of the words
+# The most twists (renewals of all 624 words) to undo. A generator that has been used for longer
+# counts as unseeded.
+MAX_TWISTS = 64
+GETSTATE = _random.Random.getstate  # saved now, before a simulated program's stub replaces it
+VERDICTS: dict[int, bool] = {}  # cached results of `has_seed`, by the hash of the state's words
 
 
 @lru_cache(64)
 def has_short_seed(state: tuple[int, ...]) -> bool:
-    """Return whether a generator that has not been used yet got its seed from code.
+    """Return whether an unused generator with this state got its seed from code.
 
-    It may have been made before the checker was imported, so only its state can tell. Seeding
-    repeats the seed's words until there are 624, and mixes them in two passes. This undoes both.
+    The generator may be older than the checker's import, so only its state can tell. Seeding
+    repeats the seed's words until there are 624, and mixes them in two passes. This function undoes
+    both passes and looks for repeats: a seed from the system has 624 random words.
     """
     first_pass = {
         i: (state[i] + i ^ (state[i - 1] ^ state[i - 1] >> 30) * 1566083941) & MASK
@@ -53,11 +57,11 @@ def has_seed(generator: _random.Random) -> bool:
 
 
 def untwist(words: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the words from before the generator last renewed them."""
+    """Return the generator's state from before its last twist, which renews all 624 words."""
     state = [*words]
 
     def joined(i: int) -> int:
-        """Return the top bit of the old word i, with the other bits of the next."""
+        """Return the top bit of the old word i, with the low 31 bits of the old word i + 1."""
         mixed = state[i] ^ state[(i + 397) % WORDS]
         return (mixed ^ TWIST) << 1 | 1 if mixed & TOP else mixed << 1
 

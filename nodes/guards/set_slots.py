@@ -1,9 +1,14 @@
-"""See each iteration over a built-in set, which no hook of Python's reports.
+"""Intercept iteration over built-in sets, so that the checker can see and change their order.
 
-While a listener is installed, the C slot `tp_iter` of `set` and `frozenset` leads to `iterate`.
-Only a C function can fill a slot, and a callback of ctypes would crash on Ctrl-C. We borrow the one
-by which Python calls a class's `__pos__`, a method that sets do not use. Subclasses have their own
-slot, and are not seen. Nor is C code that reads a set's table, as `pop` and `dict.fromkeys` do.
+Python has no hook for this. So while a listener is installed, the C slot `tp_iter` of `set` and
+`frozenset` is redirected to `iterate`, which calls the listener.
+
+Only a C function can fill a slot, and a ctypes callback would crash on Ctrl-C. So we use CPython's
+own C function that calls a class's `__pos__`, and install `iterate` as `__pos__`, a method that
+sets do not use.
+
+Subclasses of sets have their own slot, and are not intercepted. Nor is C code that reads a set's
+table directly, as `pop` and `dict.fromkeys` do.
 """
 
 from __future__ import annotations
@@ -20,11 +25,12 @@ from roamcheck.nodes.guards.interception import force_attribute
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.support.per_thread import PerThread
 
-# Gets a set of several members, and the frame that iterates. It may return them in another order.
+# A listener gets a set of at least two members, and the frame that iterates over it. It returns the
+# members in the order to use, or None to keep Python's order.
 SetListener = Callable[[Any, FrameType], list[Any] | None]
 ITER_SLOT = 62  # CPython's Py_tp_iter
 POSITIVE_SLOT = 32  # Py_nb_positive
-ITER_WORD = 25  # the position of `tp_iter` in a type, after the header of any object
+ITER_WORD = 25  # the index of `tp_iter` in a type object, in words after the object header
 PROBES = {
     Iteration.LOOP: ("[x for x in s]", "[x for x in frozenset(s)]", "min(s)", "sum(s)"),
     Iteration.COPY: ("list(s)", "tuple(s)", "[0, *s]", "[*frozenset(s)]", "max(*s)"),
@@ -38,14 +44,14 @@ slot_function = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_in
 
 def plain_iterator(members: Any) -> Iterator[Any]:
     base: Any = set if issubclass(type(members), set) else frozenset
-    iterator: Iterator[Any] = base.__iter__(members)  # which does not go through the slot
+    iterator: Iterator[Any] = base.__iter__(members)  # this call bypasses the slot
     return iterator
 
 
 def iterate(members: Any) -> Iterator[Any]:
     if len(members) < 2 or (listener := LISTENER.value) is None:
         return plain_iterator(members)
-    LISTENER.value = None  # it may use sets itself
+    LISTENER.value = None  # the listener may iterate over sets itself
     try:
         ordered = untraced(listener, members, sys._getframe(1))
     finally:
@@ -60,7 +66,10 @@ def slot_field(kind: type, word: int) -> ctypes.c_void_p:
 
 
 def iteration_slots() -> list[tuple[ctypes.c_void_p, int, int]]:
-    """Return each slot, its value and the one that diverts it; none if types are laid out anew."""
+    """Return (slot, original value, redirected value) for `tp_iter` of `set` and `frozenset`.
+
+    Also install `iterate` as their `__pos__`. Return [] if this Python lays out types differently.
+    """
     diverted = slot_function(type("Lender", (), {"__pos__": iterate}), POSITIVE_SLOT)
     slots = {kind: slot_field(kind, ITER_WORD) for kind in (set, frozenset)}
     if any(slot.value != slot_function(kind, ITER_SLOT) for kind, slot in slots.items()):
@@ -92,7 +101,10 @@ def stop_listening(outer: SetListener | None) -> None:
 
 @cache
 def diverted_iterations() -> frozenset[Iteration]:
-    """Return the forms that a listener sees. From Python 3.13, a copy bypasses the slot."""
+    """Return the kinds of iteration that reach a listener in this version of Python.
+
+    From Python 3.13, a copy such as `list(s)` bypasses the slot.
+    """
 
     def is_seen(expression: str) -> bool:
         use = eval(f"lambda s: {expression}")

@@ -1,9 +1,12 @@
-"""Detect changes to state outside the nodes: globals, class attributes, defaults and closures.
+"""Detect a handler's changes to globals, class attributes, defaults and closure variables.
 
-A scan finds the objects that handlers can reach, and a `Watch` keeps a shallow copy of each. To
-compare all of them after every call would be too slow with a large library. So a fixed budget goes
-to the likeliest ones, and the rest are compared at intervals and before any verdict. The price is
-that such a change is noticed late, and not at all if it is undone in the meantime.
+Such values are no part of the state that the checker searches, so a change could make a verdict
+wrong. A `Scan` finds the objects that handlers can reach, and a `Watch` keeps a shallow copy of
+each.
+
+Comparing all objects after every call would be too slow with a large library. So a fixed budget
+goes to the objects most likely to change. The rest are compared at intervals and before any
+verdict. A change to those is noticed late, or not at all if it is undone in the meantime.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ from .watches import AttributeWatch, Change, Watch, touched
 if TYPE_CHECKING:
     from roamcheck.nodes.objects.references import References
 
-COST_PER_CALL = 2_000  # in the unit of `Watch.cost`
+COST_PER_CALL = 2_000  # the budget for comparisons after each call, in units of `Watch.cost`
 MIN_INTERVAL = 8  # calls between two comparisons of the deferred watches
 
 
@@ -36,16 +39,17 @@ class Cache(NamedTuple):
 
 
 class SharedState:
-    """The objects that handlers can reach without going through their node.
+    """The objects that handlers can reach without going through their node, each with a watch.
 
-    `scan` finds them, starting from classes and functions (`kinds`) and from the network's
-    arguments, messages and properties (`roots`). It keeps a watch of each. `harmless` names the
-    variables that the user allows to change. `references` gives constants names, so that states
-    refer to them and do not copy them.
+    `scan` finds the objects. It starts from classes and functions (`kinds`), and from the network's
+    arguments, messages and properties (`roots`). `harmless` names the variables that the user
+    allows to change. Constants are registered by name in `references`, so that states refer to them
+    instead of copying them.
     """
 
     modelled: frozenset[str] = frozenset()  # the packages that a runtime makes deterministic
-    cache_origins: Collection[Origin] = (Origin.USER, Origin.LIBRARY)  # whose results are watched
+    # The results of a cached function are watched if its code has one of these origins.
+    cache_origins: Collection[Origin] = (Origin.USER, Origin.LIBRARY)
 
     def __init__(
         self,
@@ -58,18 +62,20 @@ class SharedState:
         self.harmless = tuple(harmless)
         self.references = references
         kinds = [*kinds]
-        # The constants that a class node may hold need their names before it is first frozen.
+        # Scan large libraries lazily only if there are no `references`. A constant that a class
+        # node may hold must be registered before the node is first stored as a state.
         lazy_beyond = kinds if references is None else None
         self.scan = Scan(self.is_harmless, sealed=sealed, lazy_beyond=lazy_beyond)
         self.checkpoint: Checkpoint | None = None  # see `forget_inputs`
         self.traits = Traits(self.scan, self.modelled)
-        # What caches hold differs between runs, so it is scanned apart and never gets a name.
+        # Cached results differ between runs, so they get their own scan, and no name in
+        # `references`.
         self.results = Scan(self.is_harmless, follows_code=False)
         self.cached: dict[int, Cache] = {}  # the cached functions, by address of their code
-        self.result_caches: dict[Watch, Cache] = {}  # by each watch of a part of their results
+        self.result_caches: dict[Watch, Cache] = {}  # for each watch of a cached result, its cache
         self.inspected = 0  # how many of the scan's values `find_caches` has seen
         self.registered = 0  # how many of the scan's variables `references` knows
-        self.calls = 0  # of handlers, so far
+        self.calls = 0  # the number of handler calls so far
         self.passed: set[int] = set()  # the addresses of the objects that only the roots reach
         for kind in kinds:
             self.scan.add("", kind)
@@ -84,7 +90,7 @@ class SharedState:
             self.update()
 
     def forget_inputs(self) -> list[CodeType]:
-        """Stop watching what `add` has got since the last call. Return the code that this drops."""
+        """Stop watching the values given to `add` since the last call. Return the dropped code."""
         scan = self.scan
         checkpoint = self.checkpoint
         if checkpoint is None or not checkpoint.can_restore():
@@ -94,7 +100,8 @@ class SharedState:
         inputs = {*islice(scan.visited, checkpoint.visited, None)}
         if not inputs and not dropped:
             return []
-        # If such a cache is met again, `find_caches` watches its results anew.
+        # Drop the results of forgotten cached functions too. If such a function is found again,
+        # `find_caches` watches its results anew.
         if any(id(cache.function) in inputs for cache in self.cached.values()):
             results = self.result_caches.items()
             self.result_caches = {w: c for w, c in results if id(c.function) not in inputs}
@@ -136,7 +143,8 @@ class SharedState:
         if module_origin(cache.function.__module__) is Origin.LIBRARY and is_value(result):
             return
         self.results.add(f"{cache.path}.<result>", result)
-        # There may be many, so they take what is left of the budget without a new schedule.
+        # There may be many results, so give them the remaining budget instead of calling
+        # `schedule`.
         for watch in self.results.watches:
             self.scan.watches.append(watch)
             self.result_caches[watch] = cache
@@ -144,9 +152,10 @@ class SharedState:
         self.results.watches.clear()
 
     def add_roots(self, roots: Iterable[object]) -> None:
-        """Watch the arguments and messages, and register those that are module-level objects.
+        """Watch the network's arguments and messages, and register the objects that globals name.
 
-        A bare callable is a property. It may keep state of its own, so it only supplies names.
+        A root that is callable is a property. A property may keep state of its own, so it is not
+        watched, and only supplies the names of variables.
         """
         roots = [*roots]
         properties = Scan(self.is_harmless, sealed=self.scan.sealed, lazy_beyond=roots)
@@ -189,7 +198,7 @@ class SharedState:
         """Give the newly scanned variables names in `references`, and schedule the watches."""
         for path, value in self.scan.variables[self.registered :]:
             if self.references is not None and not issubclass(type(value), type | ModuleType):
-                # What a cache holds differs from one check to the next, so it gets no names.
+                # The parts of a `harmless` cache differ between checks, so they get no names.
                 self.references.add_constant(path, value, with_parts=not self.is_harmless(path))
         self.registered = len(self.scan.variables)
         self.traits.update()
@@ -201,7 +210,7 @@ class SharedState:
         own = tuple(f"{s.path}." for s in spaces if origin_of(s.target) is Origin.USER)
 
         def priority(watch: Watch) -> tuple[bool, bool, int]:
-            """Put the user's modules before libraries, data before code, and cheap before dear."""
+            """Sort user modules before libraries, data before code, and cheap watches first."""
             is_foreign = not f"{watch.path}.".startswith(own)
             return is_foreign, callable(watch.target), watch.cost()
 
@@ -232,7 +241,7 @@ class SharedState:
             self.deferred.append(watch)
 
     def is_full_comparison_due(self) -> bool:
-        """Count a call, and return whether the watches outside `frequent` have their turn."""
+        """Count a handler call, and return whether to compare the `deferred` watches now."""
         self.calls += 1
         if not self.deferred:
             return False
@@ -266,7 +275,10 @@ class SharedState:
         return any(f".{name.replace('[', '.[')}." in dotted for name in self.harmless)
 
     def is_in_harmless_object(self, target: object) -> bool:
-        """Return whether `target` is harmless under another name than the one that was scanned."""
+        """Return whether `target` is, or is part of, an object that `harmless` names.
+
+        The scan may have found the same object under another name.
+        """
         return is_part(target, self.harmless_objects())
 
     def harmless_objects(self) -> Iterator[object]:
@@ -284,7 +296,7 @@ class SharedState:
 
     def accept_changes(self, watches: Iterable[Watch]) -> None:
         """Record the current contents, and watch the objects that have been added."""
-        self.checkpoint = None  # they are no inputs, so they must stay
+        self.checkpoint = None  # `forget_inputs` must not drop the added objects
         for watch in touched(watches):
             watch.record()
             for path, member in watch.members():
@@ -302,7 +314,7 @@ def is_part(target: object, owners: Iterable[object]) -> bool:
 
 
 def cached_results(cache: Any) -> list[object]:
-    """Return the results that a `functools.cache` holds. A bounded one adds its keys."""
+    """Return the results that a `functools.cache` holds. For a bounded cache, the keys too."""
     parts = [p for p in gc.get_referents(cache) if p is not vars(cache) and not callable(p)]
     if cache.cache_info().maxsize is None:
         return [result for part in parts if type(part) is dict for result in part.values()]

@@ -1,4 +1,7 @@
-"""Replace the functions named in `Node.stubs` while a handler runs."""
+"""Replace functions such as `os.urandom` with the user's stubs while a node's handler runs.
+
+A node class lists its stubs by dotted name in `Node.stubs`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,8 @@ from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
 
-MAX_NESTING = 100  # of one stub's calls: beyond real use, and short of Python's recursion limit
+# The deepest recursion allowed for one stub: beyond real use, and short of Python's own limit.
+MAX_NESTING = 100
 
 
 class Patch(NamedTuple):
@@ -32,8 +36,8 @@ class Patch(NamedTuple):
 class Stubs:
     """A context manager that installs the stubs of one node class.
 
-    Its `Runtime` may have stubs too. They are part of its semantics and no assumption, so
-    they are not listed with the verdict. The class's own take precedence.
+    The class's `Runtime` may have stubs too, such as a virtual clock. Those define how the node
+    runs, so the verdict does not list them as assumptions. The class's own stubs take precedence.
     """
 
     def __init__(
@@ -42,7 +46,7 @@ class Stubs:
         references: References,
         only: Mapping[str, Callable[..., Any]] | None = None,
     ) -> None:
-        """`only` has stubs to install in place of the class's and the runtime's."""
+        """Prepare the stubs in `only` if it is given, or else the class's and its runtime's."""
         if not isinstance(kind.stubs, Mapping) or not all(map(callable, kind.stubs.values())):
             raise ModelError(
                 f'{kind.__name__}.stubs must look like {{"os.urandom": lambda node, n: bytes(n)}}'
@@ -52,13 +56,14 @@ class Stubs:
         self.paths: set[str] = set()
         self.called: set[str] = set()  # the paths whose stub has run
         self.patches: list[Patch] = []
-        self.prepared = 0  # how many of them the next two cover
+        self.prepared = 0  # how many of `patches` are covered by `make` and `undo`
         self.make: list[Callable[[], object]] = []
         self.undo: list[Callable[[], object]] = []
-        # By the address of a standard function: itself and its replacement.
+        # Each stubbed standard-library function and its replacement, by the function's address.
         self.standard: dict[int, tuple[Any, Any]] = {}
-        self.searched: set[str] = set()  # the modules in which their aliases have patches
-        # By the address of a function that the user has stubbed: the stub, and what it wraps.
+        self.searched: set[str] = set()  # the modules searched for aliases of those functions
+        # For each function that the user has stubbed, by address: the stub's code, and the function
+        # that the stub gets if it calls the original.
         self.wrapped: dict[int, tuple[CodeType, Any]] = {}
         self.add({**kind.__runtime__.stubs, **kind.stubs} if only is None else only)
 
@@ -94,8 +99,9 @@ class Stubs:
         self.searched.clear()
 
     def add_patch(self, path: str, stub: Callable[..., Any]) -> tuple[Any, Any]:
-        """Return the function with this dotted name, and what replaces it from now on."""
-        # Its table must hold the real types, and a handler might otherwise be the first to need it.
+        """Add a patch for the function named `path`. Return that function and its replacement."""
+        # Import `library_adapters` before any stub is installed, since its table must hold the real
+        # types. Otherwise a handler might be the first to import it.
         from pkgutil import resolve_name
 
         import_module("roamcheck.nodes.objects.library_adapters")
@@ -112,7 +118,8 @@ class Stubs:
             ) from None
         note_call = partial(self.called.add, path)
         if stub is self.kind.stubs.get(path) and (code := code_of(stub)):
-            # Below a user's stub of a program's clock lies the virtual one, not the machine's.
+            # If the runtime stubs this function too, as it does a program's clock, the user's stub
+            # wraps the runtime's stub and not the real function.
             modelled = self.kind.__runtime__.stubs.get(path)
             below = function if modelled is None else dispatcher(function, modelled, note_call)
             self.wrapped[id(function)] = code, below
@@ -126,7 +133,10 @@ class Stubs:
         return function, replacement
 
     def note_users_call(self, path: str, stub: CodeType) -> None:
-        """Refuse endless recursion, whose error would be reported as the node's own violation."""
+        """Record a call of the user's stub, and reject the model if the stub recurses without end.
+
+        A RecursionError would be reported as a violation by the node itself.
+        """
         self.called.add(path)
         depth = 0
         frame: FrameType | None = sys._getframe(1)
@@ -160,7 +170,7 @@ class Stubs:
             if not issubclass(type(module), ModuleType):
                 continue
             namespace = object.__getattribute__(module, "__dict__")  # does not load a lazy module
-            if functions.keys().isdisjoint(map(id, [*namespace.values()])):  # true of nearly all
+            if functions.keys().isdisjoint(map(id, [*namespace.values()])):  # true of most modules
                 continue
             for alias, value in [*namespace.items()]:
                 if id(value) in functions and f"{module_name}.{alias}" not in self.paths:
@@ -179,10 +189,11 @@ def code_of(stub: Callable[..., Any]) -> CodeType | None:
 
 
 def is_only_read_by(stub: CodeType, alias: str, namespace: dict[str, Any]) -> bool:
-    """Return whether a global was saved for the stub to call, as `real_sleep = asyncio.sleep`.
+    """Return whether only the stub reads the global `alias`, as for `real_sleep = asyncio.sleep`.
 
-    The dispatcher could instead pass the stub's calls on. But the guards judge a call by its
-    caller, and would then take a real clock for the checker's own use.
+    Such an alias must keep the original function. `dispatcher` could instead forward the stub's
+    calls to the original. But the guards judge a call by its caller, so they would mistake a read
+    of the real clock for the checker's own.
     """
     if namespace.get("__file__") != stub.co_filename:
         return False
@@ -194,7 +205,10 @@ def is_only_read_by(stub: CodeType, alias: str, namespace: dict[str, Any]) -> bo
 
 
 def assignments(changes: Iterable[tuple[Any, str, Any]]) -> list[Callable[[], object]]:
-    """Return calls that set these attributes. There may be dozens, so each module gets one."""
+    """Return functions that set the attributes given as (owner, name, value).
+
+    There may be dozens, so a single `update` sets all attributes of one module.
+    """
     calls: list[Callable[[], object]] = []
     by_module: dict[ModuleType, dict[str, Any]] = {}
     for owner, name, value in changes:

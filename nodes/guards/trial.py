@@ -1,10 +1,12 @@
-"""Give doubtful code a trial instead of a refusal.
+"""Test code that may be impure by repeating its calls, instead of rejecting it outright.
 
-A handler that logs how long it took, or fills a memo table, is as good as pure. One that stores the
-time, or shares that table with another node, is not. No scan can tell them apart. So in a
-*trial*, a sample of the calls is repeated before a verdict, once with the shared state as it is by
-then, and once with the state from before the search. A different result is a refusal. Agreement
-proves nothing, so it leaves a warning.
+The checker needs handlers that depend only on their input. A handler that logs its duration or
+fills a memo table is as good as pure. A handler that stores the time, or shares that table with
+another node, is not. No static scan can tell the two apart.
+
+So such code gets a *trial*. Before a verdict, a sample of its calls is repeated: once with the
+shared state as it is then, and once with the shared state from before the search. A different
+result is an error. Equal results prove nothing, so they leave a warning.
 """
 
 from __future__ import annotations
@@ -19,11 +21,13 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .external import declaration
 from .watches import Watch
 
-FIRST_RECORDS = 1_000  # calls that are kept; later ones only at the interval
+# The first FIRST_RECORDS calls are recorded, and then every RECORD_INTERVAL-th, up to MAX_RECORDS.
+FIRST_RECORDS = 1_000
 RECORD_INTERVAL = 256
 MAX_RECORDS = 2_000
-# A table that an earlier check has filled may never change again, although results depend on it.
-# By address, each object that handlers have changed: its name, and what keeps that address valid.
+# Each object that handlers have changed in any check, by address: its name, and a reference that
+# keeps the address valid. It outlives a check, because a table that is already filled may never
+# change again, although results depend on it.
 EVER_CHANGED: dict[int, tuple[str, object]] = {}
 
 
@@ -45,16 +49,20 @@ class Record(NamedTuple):
 
 
 class Trial:
-    """What is doubtful about some code, and the calls with which to test it."""
+    """The reasons to doubt that some code is pure, and a sample of its calls to repeat."""
 
     def __init__(self) -> None:
-        self.causes: dict[str, str] = {}  # by the name that `harmless` takes
-        self.advice: dict[str, str] = {}  # for clocks, where `harmless` would hide a wrong verdict
-        self.changed: list[Watch] = []  # each still has its original contents
-        self.namespaces: list[Watch] = []  # in which only the first change is among `causes`
+        self.causes: dict[str, str] = {}  # each reason, by the name to list in `harmless`
+        # Advice for the causes that are clocks, where `harmless` would hide a wrong verdict.
+        self.advice: dict[str, str] = {}
+        self.changed: list[Watch] = []  # changed objects; `recorded` is the original
+        # The changed modules, classes and objects, of which `causes` may name only the first
+        # change.
+        self.namespaces: list[Watch] = []
         self.calls = 0
         self.records: list[Record] = []
-        self.passed: set[tuple[int, int, int]] = set()  # the counts of calls, causes and changes
+        # The numbers of calls, causes and changed objects at each trial that passed.
+        self.passed: set[tuple[int, int, int]] = set()
 
     def add_change(self, name: str) -> None:
         self.causes.setdefault(name, f"{name} changes during the check")
@@ -69,9 +77,10 @@ class Trial:
         self.passed.clear()
 
     def first_failure(self, trials: Collection[Trial]) -> Record | None:
-        """Repeat the calls, and return one whose result differs.
+        """Repeat the recorded calls, and return the first whose result differs, or None.
 
-        `trials` are this one and those of the model's other code, whose changes this code may read.
+        `trials` are this trial and those of the model's other code, whose changes this code may
+        read.
         """
         changed = [watch for trial in trials for watch in trial.changed]
         progress = self.calls, len(self.causes), len(changed)
@@ -91,7 +100,7 @@ class Trial:
 
     def failures(self, undone: Sequence[Watch]) -> Iterator[Record]:
         for record in self.records:
-            # Of two watches of one object, the first has seen it earlier.
+            # Restore in reverse: if two watches cover one object, the first has the older contents.
             for watch in reversed(undone):
                 watch.restore(watch.recorded)
             if not record.is_repeatable():

@@ -1,4 +1,8 @@
-"""Detect common mistakes in a subclass of `Node`. `lint.py` says which are errors."""
+"""Detect common mistakes in a user's subclass of `Node`, such as a misspelled handler or setting.
+
+The *settings* are the class attributes `durable`, `ignore` and `stubs`. Each mistake is yielded as
+a `LintProblem` (see `lint.py`), which is a warning if it has a code, and otherwise an error.
+"""
 
 from __future__ import annotations
 
@@ -64,14 +68,15 @@ def node_class_findings(
     for event, needed in (("timers", "timeout"), ("actions", "act"), ("act", "actions")):
         if event in defined and needed not in defined:
             yield LintProblem(f"{name} has {event}(), but no method `{needed}`; write one")
-    # A runtime sets its own timers, and the search for a mention would read its libraries.
+    # Check only a `timeout` that the user wrote. A runtime sets its own timers, and looking for a
+    # mention of `set_timer` would scan all of its libraries.
     if has_user_method(kind, "timeout") and "timers" not in defined:
         yield from idle_timeout(kind, mentions)
     yield from wrong_signatures(kind, sorted(defined))
 
 
 def hidden_declarations(kind: type[Node]) -> Iterator[LintProblem]:
-    """Warn of each class attribute that one of `Node` takes precedence over."""
+    """Warn of each setting of a base class that `Node` hides, and of a method called `name`."""
     for base in kind.__mro__[kind.__mro__.index(Node) + 1 :]:
         for setting in SETTINGS:
             value = vars(base).get(setting)
@@ -94,7 +99,7 @@ def idle_timeout(kind: type[Node], mentions: Mentions) -> Iterator[LintProblem]:
         yield LintProblem(
             f"{name}.timers is a property, so it is never called; write def timers(self)"
         )
-    # Whether a class that has `timers` as data sets any timer shows only in a search.
+    # If the class has `timers` as data, only a search can show whether any timer is set.
     if not hasattr(kind, "timers") and "set_timer" not in mentions and "timers" not in mentions:
         yield LintProblem(
             f"{name}.timeout is not used as a handler: {NO_TIMER}",
@@ -111,7 +116,7 @@ def timers_as_data(kind: type[Node]) -> CodedWarning:
 def misspelled_settings(
     kind: type[Node], stored: Collection[str], mentions: Mentions
 ) -> Iterator[LintProblem]:
-    """Warn of each unused class attribute with the form of a setting, and nearly its name."""
+    """Warn of each unused class attribute that looks like a misspelled setting."""
     members = {name: value for base in own_bases(kind) for name, value in vars(base).items()}
     for name, value in members.items():
         if name in SETTINGS or name.startswith("__") or not is_a(value, Collection):
@@ -128,7 +133,10 @@ def misspelled_settings(
 
 
 def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Iterator[LintProblem]:
-    """Report the attributes without effect of a live node, which began in class `original`."""
+    """Report the attributes of a node instance that have no effect.
+
+    `original` is the class that the node had at first, since a node may change its class.
+    """
     kind = type(node)
     yield from hidden_handlers(node, mentions)
     if not kind.stubs.items() <= original.stubs.items():
@@ -140,7 +148,8 @@ def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Itera
         )
     stored = attributes(node)
     yield from misspelled_settings(kind, stored, mentions)
-    # An empty string is a placeholder for type checkers, and a field's default is meant to yield.
+    # Warn if the node's name hides a class attribute `name`. Exempt an empty string, which is a
+    # placeholder for type checkers, and a dataclass field's default, which is meant to be replaced.
     declared = getattr(kind, "name", "")
     is_hidden = isinstance(declared, str) and declared not in ("", stored.get("name"))
     if is_hidden and "name" not in getattr(kind, "__dataclass_fields__", ()) and "name" in mentions:

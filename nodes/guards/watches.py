@@ -1,6 +1,8 @@
-"""Detect that one object has changed, by comparing it with a shallow copy.
+"""Detect that an object has changed, by comparing it with a shallow copy.
 
-Members are compared by identity first, which runs no user code and no Python loop.
+The checker uses this to catch handlers that change globals and other shared objects. A `Watch`
+holds the copy of one object. Members are compared by identity first, which runs no user code and no
+Python loop. An *atom* is an immutable value without parts to watch, such as a number or string.
 """
 
 from __future__ import annotations
@@ -45,8 +47,9 @@ if native.is_built():
 ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, range})
 STAND_IN_MODULES: set[str] = set()  # a module that patches classes adds its name
 UNSET = object()
-FEW_ATTRIBUTES = 20  # Python compares so many in the time that it takes to call native code
-# For C objects that cannot be pickled, a method that reveals a change; by module.
+# Up to this many attributes, comparing in Python is as fast as calling native code.
+FEW_ATTRIBUTES = 20
+# For each module whose C objects cannot be pickled, a method whose result reveals a change.
 PROBES = {"_queue": "qsize", "_thread": "locked"} | dict.fromkeys(
     ("_hashlib", "_blake2", "_sha3"), "hexdigest"
 )
@@ -71,7 +74,8 @@ class Shape(IntEnum):
     GLOBALS = 4
 
 
-# By the exact type, since a subclass may override how it is read.
+# The shape of each container type. Only exact types count, since a subclass may be read
+# differently.
 SHAPES: dict[type, Shape] = {
     dict: Shape.ITEMS,
     **dict.fromkeys((list, set, deque), Shape.MEMBERS),
@@ -88,7 +92,7 @@ def is_same(old: Any, new: Any) -> bool:
 
 
 def is_stand_in(value: object) -> bool:
-    """Return whether a method is one that a runtime puts into a class for the length of a step."""
+    """Return whether a value is a method that a runtime patches into a class during one step."""
     return type(value) is FunctionType and value.__module__ in STAND_IN_MODULES
 
 
@@ -101,8 +105,9 @@ def format_change(*values: object) -> str:
 class Watch:
     """Detects a change in one object, `target`, by comparing its members with recorded ones.
 
-    `read(target)` returns the members, and `recorded` has them as of the last `record`. `show`
-    turns such a tuple into a value for messages, in which `path` names the object.
+    `read(target)` returns the members. `recorded` is the tuple of members at the last call of
+    `record`. For messages, `show` turns such a tuple into a printable value, and `path` names the
+    object.
     """
 
     def __init__(
@@ -126,7 +131,7 @@ class Watch:
         return tuple(self.read(self.target))
 
     def restore(self, contents: tuple[Any, ...]) -> None:
-        """Put earlier `contents` back into a container or a cell. Others stay as they are."""
+        """Put earlier `contents` back into a container or a cell. Ignore any other target."""
         target = self.target
         kind: type = type(target)
         base: Any = native_base(kind)
@@ -151,9 +156,15 @@ class Watch:
         return (500 if self.read is read_opaque else 30) + len(self.recorded)
 
     def is_untouched(self) -> bool:
-        """Quickly test that all members are the recorded objects. If not, `changes` decides."""
+        """Quickly return whether all members are the recorded objects.
+
+        False does not prove a change, since an equal value may have replaced a member. Use
+        `changes`.
+        """
         current = tuple(self.read(self.target))
-        if self.read is read_opaque:  # it makes new atoms each time, and is too slow to repeat
+        # This reader returns new objects each time, so compare by value now. It is too slow to run
+        # again in `changes`.
+        if self.read is read_opaque:
             return is_same(current, self.recorded)
         return len(current) == len(self.recorded) and all(map(is_, current, self.recorded))
 
@@ -179,7 +190,7 @@ class Watch:
 
 
 class CellWatch(Watch):
-    """Watches a closure's variable. Libraries have hundreds, so it has a quicker test."""
+    """Watches a closure variable. Libraries have hundreds, so this class has a quicker test."""
 
     def is_untouched(self) -> bool:
         try:
@@ -189,14 +200,14 @@ class CellWatch(Watch):
 
 
 class Items(NamedTuple):
-    """Poses as the watch of a dict, for one that native code cannot get from its owner."""
+    """A minimal watch of an attribute dict, for native code that cannot fetch that dict itself."""
 
     target: dict[str, Any]
     recorded: tuple[Any, ...]
     shape: Shape = Shape.ITEMS
 
     def is_untouched(self) -> bool:
-        """Native code asks only after it has found a difference."""
+        """Return False, since native code calls this only after it has found a difference."""
         return False
 
 
@@ -374,7 +385,7 @@ def read_iterator(base: type, iterator: object) -> Iterator[object]:
     fields, *parts = read_sealed_iterator(base, iterator)
     yield fields
     for part in parts:
-        # An internal tuple may have empty slots. The collector skips them; a loop would crash.
+        # An internal tuple may have NULL slots. `get_referents` skips them, but a loop would crash.
         yield from gc.get_referents(part) if type(part) is tuple else (part,)
 
 
@@ -406,7 +417,7 @@ def first(values: tuple[object, ...]) -> object:
 
 
 def hidden(_: object) -> None:
-    """Show nothing of a state that would mean nothing to the user."""
+    """Return None, as the `show` function for contents that would mean nothing to the user."""
 
 
 def watches_for(path: str, value: Any) -> Iterator[Watch]:
@@ -423,10 +434,10 @@ def watches_for(path: str, value: Any) -> Iterator[Watch]:
 
 
 def native_watch(path: str, value: Any, base: Any) -> Watch:
-    """Return the watch for the content that a value has as an instance of the C type `base`.
+    """Return a watch for the contents that a value has as an instance of the C type `base`.
 
-    Each watch gets a function that reads the content, and one that presents it in messages: `first`
-    shows its only item, and `hidden` shows nothing. `path` names the value there.
+    Each watch gets one function that reads the contents, and one that presents them in messages:
+    `first` shows the only item, and `hidden` shows nothing. `path` names the value in messages.
     """
     if issubclass(base, dict | MappingProxyType):
         return Watch(path, value, read_dict, as_dict)

@@ -1,1 +1,1 @@
-"""The limits in the code of nodes, such as the size of a window, and how near states come."""
+"""Find the limits in node code, such as a window size, and measure how near a check gets."""

@@ -1,7 +1,10 @@
-"""Find out which expressions of a node's code are constant, without running any of it.
+"""Find out which expressions in a node's code are constant, without running the code.
 
-The analysis ignores the order of statements, and knows attributes and callees only by name. That is
-enough, since no verdict rests on it: a wrong constant wastes a run, and a missed one goes untried.
+`reading.py` uses this to find limits such as a window size, which random runs then try to exceed.
+
+The analysis ignores the order of statements, and matches attributes and callees only by name. That
+suffices, since no verdict depends on it: a wrong constant wastes a run, and a missed constant is
+not tested.
 """
 
 from __future__ import annotations
@@ -27,9 +30,9 @@ from roamcheck.nodes.support.inspection import is_a, stored_attribute, tuple_fie
 from .screening import is_users, scan_of, whole_number
 
 SETUP = ("__init__", "__post_init__", "start")
-COPIES = ("replace", "_replace", "evolve")  # their keywords assign to a frozen node
+COPIES = ("replace", "_replace", "evolve")  # their keywords set fields of an immutable node
 PROPERTIES = ("property", "cached_property")
-MAX_VALUES = 8  # of one expression
+MAX_VALUES = 8  # the most values that are kept for one expression
 MAX_BITS = 64
 OPERATORS: dict[type, Any] = {
     ast.Add: operator.add,
@@ -48,9 +51,9 @@ class Expression(NamedTuple):
 
 
 class Constants:
-    """The user's functions that `roots` lead to, and what they assign to each name.
+    """An index of the user's functions reachable from `roots`, and of their assignments.
 
-    A root is a node, a blueprint, a class or a function.
+    A root is a node, a class, a function, or a `Blueprint` (a node class with its arguments).
     """
 
     def __init__(self, roots: Sequence[Any]) -> None:
@@ -61,7 +64,7 @@ class Constants:
         own = (each for each in scan.code.values() if is_users(each[1]))
         self.functions, _ = parse_functions(own)
         self.live = {id(f.__code__): f for f in self.objects if type(f) is FunctionType}
-        # The real arguments, by the address of the code that gets them.
+        # The argument values in blueprints and partials, by the address of the code that gets them.
         self.given: dict[int, list[tuple[Sequence[Any], Mapping[str, Any]]]] = defaultdict(list)
         for each in blueprints:
             code = stored_attribute(each.kind, "__init__")
@@ -74,7 +77,7 @@ class Constants:
         self.attributes: dict[str, list[Expression]] = defaultdict(list)
         self.changing: set[str] = set()  # the attributes that a handler assigns
         for base in (base for root in self.roots if is_a(root, type) for base in root.__mro__):
-            if not is_user_code(base):  # bundled handlers assign these, and are not read
+            if not is_user_code(base):  # roamcheck's own handlers, not analyzed, assign these
                 self.changing.update(vars(base).get("__dataclass_fields__", ()))
         self.known: dict[ast.AST, list[Any]] = {}
         self.returns: dict[str, list[Expression]] = defaultdict(list)  # by the function's name
@@ -118,7 +121,7 @@ class Constants:
         return sorted({number for number in numbers if number is not None})[:MAX_VALUES]
 
     def results(self, tree: ast.AST) -> Sequence[Expression]:
-        """Return what the user's function or property returns, if `tree` calls or reads one."""
+        """Return the `return` expressions of the user's function or property that `tree` uses."""
         if isinstance(tree, ast.Call):
             return self.returns.get(last_name(tree.func), ())
         is_property = isinstance(tree, ast.Attribute) and tree.attr in self.properties
@@ -126,7 +129,7 @@ class Constants:
 
     def values(self, tree: ast.AST, function: Function) -> list[Any]:
         if tree not in self.known:
-            self.known[tree] = []  # what depends on itself is not constant
+            self.known[tree] = []  # an expression that depends on itself is not constant
             with suppress(ArithmeticError, ValueError, RecursionError):
                 self.known[tree] = self.evaluate(tree, function)
         return self.known[tree]
@@ -185,9 +188,13 @@ class Constants:
         return [each[key] for each in tables if key in each] or (default if tables else [])
 
     def initial(self, name: str) -> list[Any]:
-        """Return the values that an attribute may start with. A class has only the defaults."""
+        """Return the possible initial values of an attribute.
+
+        Class attributes are tried last, since they are only defaults.
+        """
         given = self.attributes.get(name, ())
-        # `Peer(self.size, …)` and `self.size = settings.size` only hand a value on.
+        # Skip assignments that only pass the value on, as `Peer(self.size, …)` and `self.size =
+        # settings.size` do.
         sources = [each for each in given if getattr(each.tree, "attr", None) != name]
         if sources and name not in self.changing:
             return self.any_of(sources)
@@ -196,7 +203,7 @@ class Constants:
         return fields(self.roots, name) or fields([*settings], name) or fields([*classes], name)
 
     def sources(self, name: str, function: Function) -> list[Expression]:
-        """Return what a local variable is given: by assignments, callers or its closure."""
+        """Return the expressions that assignments, callers or a closure give a local variable."""
         code = function.code
         live = self.live.get(id(code))
         found = [*self.variables[function, name]]
@@ -224,7 +231,10 @@ class Constants:
 
 
 def fields(holders: Sequence[Any], name: str) -> list[Any]:
-    """Return the attribute of each holder that has it. A record's class gives its default."""
+    """Return the attribute `name` of each holder that has it.
+
+    For a NamedTuple class or a dataclass, that is the field's default.
+    """
     values = []
     for holder in holders:
         value = stored_attribute(holder, name)
@@ -246,7 +256,10 @@ def bound(call: ast.Call, positional: Sequence[str]) -> dict[str, ast.expr]:
 
 
 def assignments(tree: ast.AST, function: Function) -> Iterator[tuple[ast.AST, ast.AST]]:
-    """Yield each target of a statement or of a record's constructor, with what it is made from."""
+    """Yield (target, value) for each assignment that a syntax node makes.
+
+    Loop variables count, and so do the fields that a constructor or `replace` sets.
+    """
     match tree:
         case ast.Assign(targets, value):
             for target in targets:
@@ -271,7 +284,11 @@ def assignments(tree: ast.AST, function: Function) -> Iterator[tuple[ast.AST, as
 
 
 def unpacked(target: ast.expr, value: ast.expr) -> Iterator[tuple[ast.AST, ast.AST]]:
-    """`*value` stands for a part of a value, or for a whole that holds it. It is never constant."""
+    """Yield (target, value) for each simple target of an assignment, unpacking tuples.
+
+    If a target gets only a part of the value, or is a container that gets it as an item, the value
+    is wrapped in `ast.Starred`, which never counts as constant.
+    """
     match target, value:
         case ast.Tuple(targets), ast.Tuple(values) if len(targets) == len(values):
             for pair in zip(targets, values, strict=True):

@@ -1,8 +1,11 @@
-"""Hold the limits of some code against the states that its nodes reach.
+"""Measure whether the nodes in a check come near the limits in their code, such as a window size.
 
-To trace each comparison would slow every step. So a limit is held against the attributes that its
-expression reads. In doubt it counts as near, since the note that it is far must be true. A
-large limit whose attributes are unknown is named too, but only as a doubt.
+A check that passes names the limits that no state came near, since the code behind them is
+untested.
+
+Tracing each comparison would slow every step. So a limit is compared with the node attributes that
+its expression reads. In doubt it counts as near, because a report that it stayed far must be true.
+A large limit whose attributes are unknown is reported too, but only as uncertain.
 """
 
 from __future__ import annotations
@@ -29,24 +32,29 @@ from .screening import LARGE
 
 CONTAINERS = (list, tuple, set, frozenset, dict, deque)
 TEXTS = (str, bytes, bytearray)
-DEPTH = 3  # as in a table of rows, each with a queue
-# To look for an attribute searches the whole node. After so many tries, it must be a message's.
+DEPTH = 3  # the levels of nesting to inspect, enough for a table of rows that each have a queue
+# Looking for an attribute searches the whole node. After this many failures, the attribute is
+# assumed to belong to a message, and is no longer sought.
 MAX_MISSES = 200
 
 
 class Gauge:
-    """`seen` and `near` hold positions in `limits`, so that processes can unite them."""
+    """Records which limits the observed nodes have come near.
+
+    `seen` and `near` hold indices into `limits`, so that the results of several processes can be
+    merged.
+    """
 
     def __init__(self, limits: Iterable[Limit]) -> None:
         self.limits = [limit for limit in limits if limit.attributes or is_suspect(limit)]
         self.measured = [index for index, limit in enumerate(self.limits) if limit.attributes]
-        self.seen: set[int] = set()  # some node has had one of their attributes
+        self.seen: set[int] = set()  # the limits with an attribute that was found in a node
         self.near: set[int] = set()
         self.found: set[tuple[type, str]] = set()
         self.misses: Counter[tuple[type, str]] = Counter()
 
     def open_limits(self, kind: type) -> list[int]:
-        """Return the limits of which a node of this class could show something new."""
+        """Return the indices of the limits that apply to a node class and are not yet `near`."""
         return [
             index
             for index in self.measured
@@ -67,8 +75,9 @@ class Gauge:
                     total += max(progress(part, limit) for part in parts)
                 else:
                     self.misses[key] += 1
-            # No state shows a number that has just wrapped, or a batch that has just been sent.
-            # A budget is also passed from afar, as by the third message of 600 in 1,400 bytes.
+            # One below the limit counts as near, since the step that reaches a limit may wrap the
+            # number or send the batch. If one step can add much (`is_budget`), half counts: a third
+            # message of 600 bytes exceeds a limit of 1,400.
             if total >= (limit.value // 2 if limit.is_budget else limit.value - 1):
                 self.near.add(index)
 
@@ -82,10 +91,10 @@ class Gauge:
             self.near.add(int(index))
 
     def far(self, executed: Collection[tuple[str, int]] = ()) -> list[Limit]:
-        """Return the limits that nothing is known to have come near, one for each line and value.
+        """Return the limits that no node is known to have come near, one for each line and value.
 
-        A limit that no node could be held against is returned without attributes. `executed` has
-        the file and number of each line that is known to have run.
+        A limit whose attributes were never found in a node is returned without attributes.
+        `executed` has the file and number of each line that is known to have run.
         """
         near = {self.limits[index].place for index in self.near}
         near.update(each.place for each in self.limits if (each.file, each.branch) in executed)
@@ -95,7 +104,7 @@ class Gauge:
 
 
 def is_suspect(limit: Limit) -> bool:
-    """Return whether a constant is worth a note even if nothing shows what it bounds."""
+    """Return whether a constant is worth reporting even if what it bounds is unknown."""
     return limit.value >= LARGE and not limit.is_unrelated
 
 
@@ -142,7 +151,7 @@ def members(container: Any) -> Iterable[Any]:
 
 
 def named(value: Any, name: str, depth: int) -> Iterator[Any]:
-    """Yield the attribute of this name, of a node or else of the objects that it holds."""
+    """Yield the attribute `name` of `value`, or else of the objects inside `value`."""
     own = attributes(value)
     if name in own:
         yield own[name]
@@ -153,7 +162,7 @@ def named(value: Any, name: str, depth: int) -> Iterator[Any]:
 
 
 def extent(value: Any, is_size: bool, depth: int) -> float:
-    """Return the greatest length or number in a value, or `inf` if that cannot be told."""
+    """Return the greatest length (if `is_size`) or number in a value, or `inf` if it is unknown."""
     if is_a(value, CONTAINERS):
         parts = [*members(value)]
         return max(len(parts) if is_size else 0, greatest_extent(parts, is_size, depth - 1))
@@ -169,8 +178,8 @@ def extent(value: Any, is_size: bool, depth: int) -> float:
 def greatest_extent(parts: list[Any], is_size: bool, depth: int) -> float:
     """Return the greatest `extent` among the members of a container.
 
-    A long burst measures a queue of a thousand messages after each step. So the usual members,
-    which are tuples, numbers and names, are handled in bulk.
+    A long run may measure a queue of a thousand messages after each step. So the usual members,
+    which are tuples, ints and strings, are handled in bulk.
     """
     if depth < 0:
         return 0

@@ -1,7 +1,8 @@
-"""Observe which attributes of the user's nodes grow during a burst.
+"""Observe which attributes of the user's nodes keep growing while one action is repeated.
 
-Whatever keeps growing may yet meet a limit, however that limit is written, even in a library. So
-may whatever keeps shrinking, such as a count of credits or a pool of free identifiers.
+Random runs use such repetition, a *burst*, to reach limits in the code, such as a full queue. An
+attribute that keeps growing may still hit a limit, even a limit hidden in a library. So may an
+attribute that keeps shrinking, such as a count of credits or a pool of free identifiers.
 """
 
 from __future__ import annotations
@@ -15,21 +16,24 @@ from roamcheck.nodes.support.inspection import is_a
 
 from .gauge import CONTAINERS, attributes, members
 
-DEPTH = 5  # as in a library's client, whose table of sessions has a queue in each
-# A longer container is taken for a log or a cache. Its numbers get larger even when it is full, so
-# only its lengths count.
+DEPTH = 5  # the levels of nesting to measure, enough for a client's table of session queues
+# A container with more members is treated as a log or a cache. The numbers in it keep rising even
+# when it is full, so only lengths are measured there.
 MAX_RECORD = 32
-# An attribute's name, which of the nodes with that attribute has it, and the way into its value.
+# Identifies one measured size: an attribute's name, the index of the node among those with that
+# attribute, and the indices and names that lead into the value.
 Path = tuple[Any, ...]
 
 
 class Growth:
-    """Compares the nodes with all earlier looks at them."""
+    """Tracks the range of each length and number in the nodes, across calls of `observe`."""
 
     def __init__(self) -> None:
         self.ranges: dict[Path, tuple[int, int]] = {}  # the least and the greatest size so far
         self.fallen: set[Path] = set()  # the sizes that have wrapped, or that count down
-        self.rising: list[str] = []  # the names of the latest look with a size that has only risen
+        # The attributes that set a record in the latest `observe`, with a size that has never
+        # fallen.
+        self.rising: list[str] = []
 
     def observe(self, values: Iterable[tuple[str, Any]]) -> list[str]:
         """Return the names of the values in which a size is larger or smaller than ever before.
@@ -57,15 +61,15 @@ class Growth:
 
 
 def measure(value: Any, path: Path, sizes: Counter[Path], depth: int, in_log: bool = False) -> None:
-    """Add the lengths and the whole numbers in a value to `sizes`.
+    """Add the lengths and the integers in a value to `sizes`.
 
-    The parts have their own paths, since a sum would hide items that move from one to another.
+    Each part gets its own path, since a total would hide items that move from one part to another.
     """
     kind = type(value)
     if kind is int:
         sizes[path] += 0 if in_log else abs(value)
     elif kind in (bytes, bytearray, array, str):
-        # The names in a full table still get longer, as from e99 to e100.
+        # Ignore texts in a log, since they get longer even if it is full, as from e99 to e100.
         sizes[path] += 0 if in_log else len(value)
     elif is_a(value, CONTAINERS):
         parts = [*members(value)]

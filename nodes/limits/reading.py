@@ -1,7 +1,8 @@
-"""Read the limits in the code of nodes and variants.
+"""Find the limits in the user's protocol code, such as a window size, by reading its source.
 
-A *limit* is a constant at which code may do something new: a window is full, or a number wraps. A
-hunt repeats a move past each, and a pass names those that no state came near.
+A *limit* is a constant at which the code may do something new: a window is full, or a number wraps.
+A random search (a *hunt*) tries to exceed each limit with a *burst*, which repeats one action many
+times. A check that passes names the limits that no state came near.
 """
 
 from __future__ import annotations
@@ -22,10 +23,11 @@ from roamcheck.nodes.support.inspection import is_a
 from .constants import Constants, Expression, fields, last_name
 from .screening import C_INTEGERS, LEAST_LIMIT
 
-MAX_LIMIT = 300  # the largest limit that a usual burst passes; a number of one byte wraps
+MAX_LIMIT = 300  # the largest limit that an ordinary burst exceeds; enough to wrap a byte
 MAX_LONG_LIMIT = 1_100  # the largest limit that a long burst passes
 CAPACITIES = ("maxlen", "maxsize")
-# The result of these is as large as their arguments, or as the object that they belong to.
+# Calls whose result takes its size from the arguments (WRAPPERS), or from the method's object
+# (LOOKUPS).
 WRAPPERS = (
     "len",
     "list",
@@ -50,8 +52,8 @@ SCRAMBLERS = (
     ast.BitXor,
     ast.LShift,
     ast.RShift,
-)  # of hashes and units
-# A word of an identifier, which shows that a number is a port, a time, a hash or a code.
+)  # operators that suggest a hash or a conversion of units
+# Matches a word in an identifier that marks a number as no limit: a port, time, hash or code.
 UNRELATED_WORD = re.compile(
     r"(?<![a-z])(ports?|time(out|r|stamp)?s?|now|clock|interval|delay|period|deadline|sleep|[mnu]s"
     r"|secs?|(milli)?seconds|rt[ot]|backoff|lifetime|expir[a-z]+|keepalive|hash|crc|checksum|prime"
@@ -61,15 +63,15 @@ UNRELATED_WORD = re.compile(
 
 
 class Limit(NamedTuple):
-    """Hunts store these fields in this order."""
+    """A constant in the user's code that may be a limit. Stored results rely on the field order."""
 
     value: int
     file: str
     line: int
     is_bound: bool = False  # otherwise it is only a constant, which the code may count down from
     is_size: bool = False  # whether it bounds a length, and not a number
-    attributes: Sequence[str] = ()  # what it bounds; none if that is only in a message, or unknown
-    owner: str = ""  # the class of the nodes that have those attributes, or any
+    attributes: Sequence[str] = ()  # the bounded attributes; () if unknown or only in a message
+    owner: str = ""  # the name of the node class with those attributes, or "" for any class
     is_budget: bool = False  # one step may add much to what it bounds, such as a message's bytes
     is_countdown: bool = False  # the attribute starts at the value, and ends at 0
     is_unrelated: bool = False  # it seems to be a port, a time, a hash or a code
@@ -115,7 +117,7 @@ def read_limits(roots: Sequence[Any]) -> tuple[Limit, ...]:
     found.update(each for f in constants.functions for each in widths(constants, f))
     found.update(each for name in constants.attributes for each in countdowns(constants, name))
     others = {each for f in constants.functions for each in other_numbers(constants, f.tree, f)}
-    # The number that a mask wraps at is one more than the mask.
+    # Skip the constants that are limits already. A mask is one less than its limit.
     taken = {limit.value - less for limit in found for less in (0, 1)}
     ranked = sorted(others, key=lambda each: (each.is_unrelated, each), reverse=True)
     first = {each.value: each for each in ranked if each.value not in taken}
@@ -123,7 +125,7 @@ def read_limits(roots: Sequence[Any]) -> tuple[Limit, ...]:
 
 
 def bounds(constants: Constants, function: Function) -> Iterator[Limit]:
-    """Yield the constants that are compared with something, or that cut or wrap it."""
+    """Yield a limit for each constant that a function compares, slices or wraps a value by."""
     branches = dict(limit_branches(constants, function))
     for tree in ast.walk(function.tree):
         for bound, subject in bounded(tree):
@@ -141,7 +143,7 @@ def bounds(constants: Constants, function: Function) -> Iterator[Limit]:
                 limit = limit._replace(attributes=(), is_unrelated=is_unrelated)
             is_mask = isinstance(operator, ast.BitAnd)
             for value in values:
-                if is_mask and value & (value + 1):  # it tests flags
+                if is_mask and value & (value + 1):  # not of the form 2**n - 1, so it tests flags
                     continue
                 wrap = value + 1 if is_mask else abs(value)
                 # A timeout of 1,000 ms is not worth a long burst.
@@ -168,7 +170,7 @@ def limit_on(constants: Constants, tree: ast.AST, subject: Expression, line: int
 
 
 def widths(constants: Constants, function: Function) -> Iterator[Limit]:
-    """Yield the first number that does not fit, wherever a counter is packed into bytes."""
+    """Yield a limit for each counter that a function packs into bytes, such as 256 for one byte."""
     for tree in (each for each in ast.walk(function.tree) if isinstance(each, ast.Call)):
         for value, subject in packed(constants, tree, function):
             limit = limit_on(constants, tree, Expression(subject, function), tree.lineno)
@@ -179,7 +181,7 @@ def widths(constants: Constants, function: Function) -> Iterator[Limit]:
 def packed(
     constants: Constants, call: ast.Call, function: Function
 ) -> Iterator[tuple[int, ast.expr]]:
-    """Yield each number that a call packs, after the first value that would not fit."""
+    """Yield (first value that would not fit, expression) for each number that a call packs."""
     match call:
         case ast.Call(ast.Attribute(number, "to_bytes"), arguments, keywords):
             lengths = [*arguments[:1], *(each.value for each in keywords if each.arg == "length")]
@@ -207,7 +209,7 @@ def countdowns(constants: Constants, name: str) -> Iterator[Limit]:
         match tree:
             case ast.BinOp(ast.Attribute(owner, attribute), ast.Sub(), step) if attribute == name:
                 file = short_path(function.code.co_filename)
-                # No node shows how far the hop count of a message has fallen.
+                # Only a node's own attribute can be measured, unlike the hop count of a message.
                 names = (name,) if last_name(owner) == "self" else ()
                 is_budget = constants.numbers(step, function) != [1]
                 limit = Limit(0, file, owner.lineno, True, attributes=names, is_budget=is_budget)
@@ -215,7 +217,7 @@ def countdowns(constants: Constants, name: str) -> Iterator[Limit]:
 
 
 def limit_branches(constants: Constants, function: Function) -> Iterator[tuple[ast.AST, int]]:
-    """Yield each comparison of an `if` or `while`, with a line that runs only at its limit."""
+    """Yield (comparison, line) for each line that runs only once a comparison reaches its limit."""
     for parent in ast.walk(function.tree):
         blocks = (getattr(parent, name, None) for name in ("body", "orelse"))
         for block in (each for each in blocks if isinstance(each, list)):
@@ -234,7 +236,7 @@ def limit_branches(constants: Constants, function: Function) -> Iterator[tuple[a
 
 
 def reached_if(constants: Constants, test: Expression, outcome: bool) -> Iterator[ast.AST]:
-    """Yield the comparisons that have reached their constant if a test has this outcome."""
+    """Yield the comparisons in `test` whose limit must have been reached if it gives `outcome`."""
     match test.tree:
         case ast.UnaryOp(ast.Not(), operand):
             yield from reached_if(constants, test._replace(tree=operand), not outcome)
@@ -249,7 +251,10 @@ def reached_if(constants: Constants, test: Expression, outcome: bool) -> Iterato
 
 
 def bounded(tree: ast.AST) -> Iterator[tuple[ast.expr, ast.expr]]:
-    """Yield each operand that is a limit if it is constant, with what it would bound."""
+    """Yield the pairs (bound, subject) in which `bound`, if constant, would limit `subject`.
+
+    For example, `len(queue) < SIZE` gives (SIZE, len(queue)), and also the reverse.
+    """
     match tree:
         case ast.Compare(left, _, others):
             for a, b in zip([left, *others], others, strict=False):
@@ -291,7 +296,10 @@ def bounded(tree: ast.AST) -> Iterator[tuple[ast.expr, ast.expr]]:
 def other_numbers(
     constants: Constants, tree: ast.AST, function: Function, is_unrelated: bool = False
 ) -> Iterator[Limit]:
-    """Yield every whole constant but a delay, an index, or a default that callers override."""
+    """Yield a possible limit for every integer constant in `tree`.
+
+    Timer delays, indices and the defaults in a function's signature are skipped.
+    """
     if is_call(tree, "set_timer") or isinstance(tree, ast.arguments):
         return
     values = constants.numbers(tree, function)
@@ -302,7 +310,7 @@ def other_numbers(
     file = short_path(function.code.co_filename)
     for value in values:
         yield Limit(abs(value), file, getattr(tree, "lineno", 0), is_unrelated=is_unrelated)
-    if isinstance(tree, ast.Call):  # the arguments of the user's own function are judged in it
+    if isinstance(tree, ast.Call):  # a user's function is searched for limits separately
         name = last_name(tree.func)
         is_unrelated |= name in constants.returns or bool(UNRELATED_WORD.search(name))
     is_flag = isinstance(getattr(tree, "op", None), ast.BitAnd | ast.BitOr)
@@ -310,7 +318,7 @@ def other_numbers(
     is_assignment = isinstance(tree, ast.Assign | ast.AnnAssign)
     children = [tree.value] if isinstance(tree, ast.Subscript) else ast.iter_child_nodes(tree)
     for child in () if values else children:
-        # A constant that is only stored is judged where it is used.
+        # A constant that is only stored counts as unrelated here. It is examined where it is used.
         is_stored = is_assignment and bool(constants.values(child, function))
         is_payload = is_call(tree, "send", "broadcast") and isinstance(
             child, ast.Constant | ast.Tuple
@@ -368,7 +376,10 @@ def operands(tree: ast.AST) -> Sequence[ast.AST]:
 
 
 def attributes_read(constants: Constants, tree: ast.AST) -> Sequence[str]:
-    """A method or a property, such as a broker's `queue`, stands for the names in its code."""
+    """Return the names of the data attributes that an attribute expression reads.
+
+    For a bundled method or property, such as a broker's `queue`, return the names in its code.
+    """
     if not isinstance(tree, ast.Attribute) or constants.results(tree):
         return ()
     if tree.attr in constants.returns and any(map(callable, fields(constants.roots, tree.attr))):
@@ -383,7 +394,7 @@ def attributes_read(constants: Constants, tree: ast.AST) -> Sequence[str]:
 
 
 def is_counted(constants: Constants, attribute: str) -> bool:
-    """Return whether a sum may be assigned to an attribute, or only bundled code assigns it."""
+    """Return whether an attribute may be a counter: it is assigned a sum, or never by the user."""
     sums = (getattr(part.tree, "op", None) for part in assigned_parts(constants, attribute))
     return not constants.attributes.get(attribute) or any(isinstance(op, ast.Add) for op in sums)
 

@@ -17,7 +17,7 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.reachability import Scan, defaults
 from roamcheck.nodes.support.inspection import contents_of, is_a, stored_attribute
 
-LEAST_LIMIT = 3  # usual runs pass smaller numbers
+LEAST_LIMIT = 3  # smaller constants are ignored, since ordinary runs exceed them anyway
 LARGE = 64  # a smaller constant counts only if it is an `int` that clearly bounds something
 C_INTEGERS = {
     f"c_{sign}int{bits}": 2 ** (bits - (not sign)) for sign in ("", "u") for bits in (8, 16)
@@ -37,13 +37,16 @@ def scan_of(roots: Sequence[Any]) -> Scan:
 
 
 def is_users(namespace: Mapping[str, Any]) -> bool:
-    """The guards treat the base classes of `pubsub` as a user's code, but nobody can edit them."""
+    """Return whether a module's globals belong to code that the user can edit.
+
+    That excludes the base classes in `pubsub`, although the purity guards treat them as user code.
+    """
     is_bundled = str(namespace.get("__name__")).startswith("roamcheck.pubsub.")
     return origin_of(namespace) is Origin.USER and not is_bundled
 
 
 def whole_number(value: Any) -> int | None:
-    """Return the integer that a constant stands for. A small float or enum member is no limit."""
+    """Return a constant as an int, or None. A float or enum member below LARGE gives None."""
     if type(value) is int:
         return value
     if is_a(value, Enum) and is_a(value, int):

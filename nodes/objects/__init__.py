@@ -1,7 +1,9 @@
-"""How a mutable object is frozen into a value, its *form*, and restored from it.
+"""Convert mutable Python objects to immutable values and back, so that states can be compared.
 
-The *freezer* makes a form: (root, record 0, record 1, ...), free of addresses. A *record* is one
-object: (style, class name, content, attribute names, attribute values), where the content is that
-of its built-in base, such as a list's items. Its parts are *terms*: plain values, inline records,
-or tagged tuples such as (LINK, record number) and, for code and constants, (REFERENCE, name).
+*Freezing* an object gives its *form*, a nested tuple without addresses: (root, record 0, record 1,
+...). A *record* describes one object: (style, class name, content, attribute names, attribute
+values). The content is the state of the built-in base class, such as a list's items.
+
+Each part of a record is a *term*: a plain value, an inline record, or a tagged tuple. The term
+(LINK, record number) points to another object, and (REFERENCE, name) to code or a constant.
 """

@@ -1,9 +1,11 @@
-"""Reads and rebuilds the state that types written in C keep outside their attributes.
+"""Read and rebuild the state that C types keep outside their attributes, such as a list's items.
 
-Only methods of the C base class are called: a Python subclass's own `__reduce__`, `__iter__` or
-`__init__` may leave state out or have side effects.
+The checker needs this to store objects as immutable values (to *freeze* them) and to restore them.
+Each C type has an `Adapter`. This file has those of containers, scalars and functions, and
+`library_adapters.py` has the rest.
 
-Here are containers, scalars and functions. The other types are in `library_adapters.py`.
+Only methods of the C base class are called, since a Python subclass's own `__reduce__`, `__iter__`
+or `__init__` may leave state out or have side effects.
 """
 
 from __future__ import annotations
@@ -31,10 +33,11 @@ FRAMES: dict[type, str] = {
 
 @record(frozen=True, slots=True)
 class Adapter:
-    """How to read the content of a type, and how to put it back.
+    """The functions that read the content of one C type's instances, and rebuild an instance.
 
     An object is either created by `build(kind, *content)`, or created empty and passed to
-    `fill(value, content)`, which may be repeated. One of style OPAQUE cannot be rebuilt.
+    `fill(value, content)`, which may be repeated. If `style` is OPAQUE, the object cannot be
+    rebuilt.
     """
 
     style: str
@@ -101,7 +104,8 @@ def frame_variables(frame: FrameType) -> dict[str, Any]:
     """
     kept = frame.f_locals
     variables = dict(kept)
-    # With more references than the frame's, `kept` and the argument, `locals()` has given it away.
+    # Clear the dict only if it has just three references: the frame's, `kept` and the argument of
+    # `getrefcount`. More would mean that the code has kept the result of `locals()`.
     if type(kept) is dict and sys.getrefcount(kept) <= 3:
         from .interpreter import mark_variables_unread  # few models have frames
 
@@ -111,7 +115,7 @@ def frame_variables(frame: FrameType) -> dict[str, Any]:
 
 
 def read_function(function: types.FunctionType) -> Iterable[Any]:
-    """Return the content of a closure, except its `FunctionCode`, which comes first."""
+    """Return a function's names, defaults and closure cells. The caller prepends its code."""
     names = function.__name__, function.__qualname__
     return *names, function.__defaults__, function.__kwdefaults__, function.__closure__
 

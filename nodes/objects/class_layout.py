@@ -1,4 +1,9 @@
-"""Where the instances of a class keep their state, and whether they have an identity."""
+"""Work out where the instances of a class keep their state: in a dict, in slots or in a C base.
+
+The checker needs this to *freeze* an object, that is, to store it as an immutable value (its
+*form*). A `ClassLayout` also says whether instances have an *identity*: whether sharing one
+instance differs from having two equal copies.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +29,9 @@ from .adapters import ADAPTERS, PLAIN, Adapter
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
 SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
 CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes it if it is None
-TWIN_OF = "_twin_of"  # the attribute in which a subclass that a check has made names its base
-# Instances of these are part of the program, except for closures and bound methods.
+TWIN_OF = "_twin_of"  # if a check has subclassed a class, this attribute names the original
+# Instances of these types count as code, and a state refers to them by name. Closures and bound
+# methods are the exception: they are data.
 PROGRAM_TYPES: tuple[Any, ...] = (
     *(type, Enum, Symbolic, Logger, TypeVar, NewType, _lru_cache_wrapper),
     *(types.ModuleType, types.FunctionType, types.BuiltinFunctionType),
@@ -53,7 +59,7 @@ class ClassLayout:
     nullable: frozenset[str] = frozenset()  # slots that read as None while they are unset
     has_dict: bool = False
     has_identity: bool = False  # whether sharing an instance differs from copying it
-    is_frozen: bool = False  # has an identity, which programs rarely depend on
+    is_frozen: bool = False  # immutable, so code rarely depends on its identity
     is_program: bool = False  # instances are code, such as classes, and are held by name
     is_node: bool = False
     views: frozenset[str] = frozenset()  # attributes that are left out; see `cached_views`
@@ -76,7 +82,8 @@ def class_layout(kind: Any) -> ClassLayout:
     slots = fields | python_slots(kind)
     views = cached_views(kind)
     if views or redefines_dict(kind):
-        # The native traversal leaves an object with both a dict and slots to `Freezer.attributes`.
+        # Add a dummy slot. Native code then leaves the object to `Freezer.attributes`, as it does
+        # any object with both a dict and slots.
         slots[".views"] = UNSET_SLOT
     has_dict = bool(kind.__dictoffset__)
     # An immutable built-in, such as a date, is compared by value, so aliases of it do not matter.
@@ -112,7 +119,7 @@ def cached_views(kind: type) -> frozenset[str]:
 
 
 def redefines_dict(kind: type) -> bool:
-    """Return whether a class answers for `__dict__` with code of its own, as a proxy does."""
+    """Return whether a class overrides `__dict__` with its own code, as a proxy does."""
     field = class_member(kind, "__dict__")
     return field is not MISSING and type(field) not in NATIVE_FIELDS
 
@@ -137,10 +144,10 @@ def known_adapter(kind: type) -> Adapter | None:
 
 
 def default_adapter(base: type) -> Adapter:
-    """Return the adapter of a C type for which none was written.
+    """Return an adapter for a C type that has no dedicated one.
 
-    If its instances are no larger than plain objects, it has no hidden state. Otherwise the pickle
-    protocol is the only way to read that state.
+    If the type's instances are no larger than plain objects, they have no hidden state. Otherwise
+    the pickle protocol is the only way to read that state.
     """
     # The fields of a built-in exception are read as slots, so they are not hidden state.
     if issubclass(base, BaseException):

@@ -1,4 +1,7 @@
-"""Walks the objects that a model refers to, in the same order in every process."""
+"""Walk the objects that the user's code refers to, in the same order in every process.
+
+`references.py` relies on that order to give classes and functions names that all processes share.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""The form of an object graph: nested tuples of str, int, bytes and None.
+"""Define the format in which the checker stores Python objects as immutable, comparable values.
 
+The *form* of an object and of all that it refers to consists of tuples, str, int, bytes and None.
 Equal forms mean equal types, values and sharing. A form is `(root, record 0, record 1, ...)`.
 Objects refer to each other by record number, so a long linked list is not deeply nested.
 The root, and each part of a record, is one of these terms:
@@ -59,8 +60,8 @@ class UnsupportedState(Exception):
 
 
 def form_bytes(form: Term) -> bytes:
-    """Return an encoding that only equal forms share."""
-    return marshal.dumps(form, 2)  # later versions depend on reference counts and interning
+    """Return a form as bytes. Two forms have the same bytes only if they are equal."""
+    return marshal.dumps(form, 2)  # later marshal formats vary with refcounts and interning
 
 
 def digest(form: Term) -> str:
@@ -69,7 +70,7 @@ def digest(form: Term) -> str:
 
 
 def former_form(term: Term) -> Term:
-    """Return a form as release 0.2 built it, in which no NumPy array is marked as read-only."""
+    """Return a form as release 0.2 would have built it: with no NumPy array marked as read-only."""
     if type(term) is not tuple:
         return term
     match term:
@@ -97,5 +98,5 @@ def links(term: Term) -> list[int]:
 
 
 def referenced_names(form: Form) -> set[str]:
-    """Return the names that `References` must know to thaw a form."""
+    """Return the names of code and constants that are needed to rebuild objects from a form."""
     return {term[1] for term in subterms(form) if term[0] not in (BOOL, FLOAT, TUPLE, LINK)}

@@ -1,4 +1,8 @@
-"""Turns an object graph into its form (see `forms`)."""
+"""Convert an object, and all that it refers to, into an immutable value that can be compared.
+
+This is called *freezing*, and the value is a *form*: nested tuples, described in `forms.py`. The
+checker stores node states as forms. *Thawing* rebuilds the objects from a form.
+"""
 
 from __future__ import annotations
 
@@ -20,23 +24,25 @@ if HAS_IMAGES := native.is_built():
     from roamcheck.native import extension
 
 __all__ = ["Form", "Frozen", "UnsupportedState", "digest", "freeze"]
-MAX_IMAGE_BYTES = 4_000_000  # in all; their forms take a few times as much
+# The most bytes of images (see `freeze`) to keep as cache keys. The cached forms take a few times
+# as much memory.
+MAX_IMAGE_BYTES = 4_000_000
 
 
 @record()
 class Frozen:
-    """A form, with what its traversal found out about the value."""
+    """The result of `freeze`: a form, and facts about the value that were found on the way."""
 
     form: Form
     is_thawable: bool
-    has_order: bool  # another exact form may have the same unordered form
+    has_order: bool  # freezing with `unordered` may merge this form with others
     has_sets: bool
     holds_node: bool
     unreadable: str = ""  # the class name of the first object that a lenient form has left out
 
     @cached_property
     def digest(self) -> str:
-        """A key for tables. A tuple would be hashed and compared in full at each lookup."""
+        """The form's hash, for use as a key. A tuple would be hashed in full at each lookup."""
         return digest(self.form)
 
 
@@ -55,7 +61,8 @@ def freeze(
     `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
     of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
     """
-    # See native/images.pxi. An image knows nothing of replaced hashes and layouts.
+    # Look the value up by its image, a byte string that native code computes quickly (see
+    # native/images.pxi). An image ignores the hashes and layouts that a runtime has replaced.
     image = None
     if HAS_IMAGES and not (unordered or ignore or references.hashes):
         image = extension.image_of(value, references, copies_containers, has_current_hashes)

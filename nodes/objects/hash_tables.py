@@ -1,6 +1,8 @@
-"""Detects keys whose hash has changed since they were added to a dict or set.
+"""Detect keys whose hash has changed since they were added to a dict or set.
 
-`key in table` cannot decide this for a dict. CPython accepts an identical key without comparing
+That is a bug in the user's code, which the checker would hide when it copies the table.
+
+`key in table` cannot detect it for a dict. CPython accepts an identical key without comparing
 hashes, so the lookup succeeds whenever the new hash happens to lead to the old slot.
 """
 
@@ -17,7 +19,7 @@ CHANGED_KEY = "a dict or set with a key whose hash has changed since it was adde
 
 
 class KeyProbe:
-    """Matches one key, but is not identical to it, which forces a dict to compare hashes."""
+    """A stand-in that equals one key without being that object, so a dict must compare hashes."""
 
     __slots__ = ("key",)
 
@@ -41,7 +43,7 @@ def has_current_hashes(base: Any, table: Any) -> bool:
     # A new set hashes the keys afresh, so a key with an outdated hash is left in the difference.
     if not is_dict:
         return not base.difference(table, {*keys})
-    if type(table).__iter__ is dict.__iter__:  # then both copies take over the stored hashes
+    if type(table).__iter__ is dict.__iter__:  # then the copy and its set reuse the stored hashes
         return set(dict.copy(table)) == {*keys}
     # The comparison looks up each entry of `table` among the probes, by its stored hash.
     return dict.__eq__(table, {KeyProbe(key): item for key, item in dict.items(table)})

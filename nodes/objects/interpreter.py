@@ -1,13 +1,14 @@
-"""Reads the state that newer versions of CPython keep where no Python API shows it.
+"""Read the positions of generators and iterators from memory, where no Python API shows them.
 
-From 3.15 on, a loop over a sequence has no iterator object. Its index is a tagged integer on the
-frame's stack, which the garbage collector does not list. Without it, two rounds of a loop over
-equal items would look like one state.
+The checker needs these positions to tell states apart.
 
-From 3.14 on, the iterators of `itertools` cannot be pickled, which hides their counters too.
+From Python 3.15, a loop over a sequence has no iterator object. Its index is a tagged integer on
+the frame's stack, which the garbage collector does not list. Without the index, two rounds of a
+loop over equal items would look like one state. From 3.14, the iterators of `itertools` cannot be
+pickled, which hides their counters too.
 
-Memory is only read, and only within the object. A frame's layout is not taken on trust: a test on
-a known generator must give the known answer, or else generators are refused.
+Memory is only read, and only within the object. The assumed layout of a frame is first tested on
+known generators. If that test fails, states with generators are rejected.
 """
 
 from __future__ import annotations
@@ -54,10 +55,10 @@ def variables_writer() -> Any:
 
 
 def mark_variables_unread(frame: FrameType) -> None:
-    """Undo a side effect of reading `frame.f_locals` just now, before Python 3.13.
+    """Clear the flag that reading `frame.f_locals` has just set, before Python 3.13.
 
-    The read sets a flag, on which the next event of a profile hook copies the variables again. So
-    a guarded run would keep objects alive for longer. Writing the same values back clears it.
+    With the flag set, the next event of a profile hook copies the variables again, which would keep
+    objects alive for longer. Writing the same values back to the frame clears the flag.
     """
     variables_writer()(frame, 0)
 
@@ -104,7 +105,10 @@ def counts_rounds(generator: Any) -> bool:
 
 @cache
 def hides_loop_indices() -> bool:
-    """Return whether some loops have no iterator. Raises UnsupportedState if unreadable."""
+    """Return whether this Python runs some loops without an iterator object.
+
+    Raises UnsupportedState if the indices of those loops cannot be read.
+    """
     hidden = [generator for generator in sample_loops() if not has_iterator(generator)]
     if not all(map(counts_rounds, hidden)):
         raise UnsupportedState(HIDDEN_LOOPS)
@@ -128,9 +132,10 @@ def read_sealed_iterator(base: type, iterator: object) -> tuple[object, ...]:
 
 
 def read_pointing_iterator(base: type, iterator: object) -> tuple[object, ...]:
-    """Like `read_sealed_iterator`, for a class whose counters are small.
+    """Return the fields and held objects of an `itertools` object that also has raw pointers.
 
-    Any larger field is the address of further memory, such as the state of the module.
+    The counters of such a class are small. So any large field is a pointer, as to the module's
+    state, and is replaced by a constant.
     """
     fields: Any
     fields, *parts = read_sealed_iterator(base, iterator)
@@ -138,9 +143,10 @@ def read_pointing_iterator(base: type, iterator: object) -> tuple[object, ...]:
 
 
 def read_selections(base: type, iterator: object) -> tuple[object, ...]:
-    """Read a `product`, `permutations` or `combinations`, whose indices are kept elsewhere.
+    """Return the state of a `product`, `permutations` or `combinations` iterator.
 
-    It also holds its last result, which determines the indices unless an item is repeated.
+    Its indices lie outside the object, and cannot be read. But it holds its last result, which
+    determines the indices. Raises UnsupportedState if repeated items make them ambiguous.
     """
     content: Any = read_pointing_iterator(base, iterator)
     source = content[2]  # after the fields and the class
@@ -163,7 +169,7 @@ def read_zip_longest(iterator: object) -> tuple[object, ...]:
 
 
 def read_tee(tee: object) -> tuple[object, ...]:
-    """Return the block of items that a `tee` shares with its twins, and its position there."""
+    """Return the block of items that a `tee` shares with its siblings, and its position there."""
     _, block = gc.get_referents(tee)  # the first is the class
     # Its other bytes are not initialized, so only these two fields are read.
     address, position = unpack_from("Pi", read_bytes(tee, tee.__sizeof__()), HEADER)
@@ -173,7 +179,7 @@ def read_tee(tee: object) -> tuple[object, ...]:
 
 
 def read_group(group: object) -> tuple[object, ...]:
-    """Return whether a group is the current one of its `groupby`, then that and the key."""
+    """Return (whether a group is its `groupby`'s current one, that `groupby`, the group's key)."""
     _, parent, key = gc.get_referents(group)  # the first is the class
     return id(group) in read_words(parent, type(parent).__basicsize__), parent, key
 
@@ -183,7 +189,7 @@ def count_arguments(counter: object) -> tuple[object, ...]:
     _, *numbers = gc.get_referents(counter)  # the first is the class
     if len(numbers) == 2:
         return tuple(numbers)
-    # With a step of 1, a small count is a C integer, which only the text shows.
+    # With a step of 1, a small count is a C integer, which only `repr` shows.
     return (int(repr(counter).removeprefix("count(").removesuffix(")")),)
 
 

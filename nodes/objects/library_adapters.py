@@ -1,4 +1,9 @@
-"""The adapters of the C types that most states do without, such as streams and iterators."""
+"""Read and rebuild the state of the less common C types, such as streams, locks and iterators.
+
+The checker needs this to store objects as immutable values and to restore them. An `Adapter` (see
+`adapters.py`) has a type's `read` function, which returns an object's *content*, and the function
+that rebuilds the object from it. This file is imported only when needed.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +52,7 @@ JSON_OPTIONS = (
     "parse_constant",
     *(["array_hook"] if hasattr(_json.make_scanner, "array_hook") else []),  # new in Python 3.15
 )
-# Their own fields and the objects that they hold are all of their state.
+# Iterators whose whole state is their own fields and the objects that they hold.
 SELF_CONTAINED_ITERATORS = (
     *(itertools.chain, itertools.compress, itertools.cycle, itertools.dropwhile),
     *(itertools.filterfalse, itertools.islice, itertools.starmap, itertools.takewhile),
@@ -104,7 +109,7 @@ def stream_adapter(base: Any) -> Adapter:
 
 
 def view_adapter(method: Callable[[Any], Any]) -> Adapter:
-    """Adapt a view of a mapping, such as `d.keys()`. Only the collector reveals the mapping."""
+    """Adapt a view of a mapping, such as `d.keys()`. Only `gc` can reveal the mapping."""
     return Adapter(NATIVE, gc.get_referents, lambda _, mapping: method(mapping))
 
 
@@ -135,7 +140,10 @@ def build_scanner(kind: Any, *options: Any) -> Any:
 
 
 def read_builtin_method(method: Any) -> Iterable[Any]:
-    """Return the receiver, the name, and the defining class if a subclass may override it."""
+    """Return a bound built-in method as (receiver, name, defining class or None).
+
+    The class is needed because a subclass may override the method.
+    """
     receiver = method.__self__
     name = method.__name__
     for owner in type(receiver).__mro__:
@@ -147,7 +155,7 @@ def read_builtin_method(method: Any) -> Iterable[Any]:
 
 
 def build_builtin_method(_: type, receiver: Any, name: str, owner: type | None) -> Any:
-    """Bind the method `name` of class `owner` to `receiver`; with no owner, look it up there."""
+    """Return the method `name` of class `owner`, or else of `receiver`, bound to `receiver`."""
     return getattr(receiver, name) if owner is None else vars(owner)[name].__get__(receiver)
 
 
@@ -190,14 +198,15 @@ def build_memoryview(_: type, *content: Any) -> memoryview:
 
 
 def read_generator(generator: Any) -> Iterable[Any]:
-    """Return the position, and the function, variables and evaluation stack.
+    """Return a generator's state: its position, function, variables and evaluation stack.
 
     The position is the offset of its last instruction. A finished generator gives ().
     """
     frame = getattr(generator, FRAMES[type(generator)])
     if frame is None:
         return ()
-    # These describe the frame itself, and are not values that the generator holds.
+    # Leave out the frame, its code and its dict of locals, which are not values that the generator
+    # holds.
     code = frame.f_code
     variables = frame.f_locals
     parts = [
@@ -205,8 +214,9 @@ def read_generator(generator: Any) -> Iterable[Any]:
         for part in gc.get_referents(generator)
         if part is not frame and part is not code and part is not variables
     ]
-    # The exception being handled comes last. It changes from absent to None when any callee, even
-    # a profile hook, catches one. The position fixes the stack's depth, so nothing is lost.
+    # Drop trailing Nones. The last part is the exception being handled, which changes from absent
+    # to None when any callee, even a profile hook, catches an exception. The position determines
+    # the stack's depth, so no information is lost.
     while parts[-1] is None:
         parts.pop()
     return frame.f_lasti, *loop_indices(generator), *parts
@@ -314,12 +324,16 @@ def table_adapters() -> Iterator[tuple[type, Adapter]]:
 
 
 def read_hash(value: Any) -> tuple[str, bytes]:
-    """Return the algorithm and the digest so far, which stands for all that was hashed."""
-    return value.name, value.digest() if value.digest_size else value.digest(32)  # SHAKE has none
+    """Return a `hashlib` object's algorithm and current digest, which stands for all its input."""
+    # SHAKE has no fixed digest size, so it needs a length.
+    return value.name, value.digest() if value.digest_size else value.digest(32)
 
 
 def read_seed_sequence(seeds: Any) -> tuple[Any, ...]:
-    """Return the seed of a NumPy generator. Without one, NumPy takes 128 bits from the system."""
+    """Return the state of a NumPy `SeedSequence`. Raises UnsupportedState if it seems unseeded.
+
+    Without a seed, NumPy takes 128 bits from the system, so a seed of about that size is rejected.
+    """
     if isinstance(seeds.entropy, int) and 96 < seeds.entropy.bit_length() <= 128:
         raise UnsupportedState(
             "a NumPy generator without a seed (use self.choose, or a short seed)"

@@ -1,11 +1,13 @@
-"""A digest of a form that is the same in every version of Python.
+"""Compute a hash of a node's state that is the same in every version of Python.
 
-A form is exact, so it holds details of the interpreter: a generator's bytecode offset and stack,
-the private attributes of a `Queue`, or the module that defines `Path`. This digest keeps only what
-is known to be stable: the user's objects, scalars, containers and a generator's variables. It also
-ignores sharing and the order of dicts, because record numbers and sort keys depend on the rest.
+Stored traces use it, so that they can be replayed under another version. A state is kept as a
+*form*, a nested tuple whose parts are called *terms* (see `forms.py`). A form includes details of
+the interpreter, such as a generator's bytecode offset or the private attributes of a `Queue`.
 
-Different states may therefore share it. It serves to follow a stored trace, never to search.
+This hash keeps only what is known to be stable: the user's objects, scalars, containers and a
+generator's variables. It also ignores sharing and the order of dicts, because the form's record
+numbers and sort keys depend on the unstable parts. Different states may therefore have the same
+hash, so a search must never use it.
 """
 
 from __future__ import annotations
@@ -45,8 +47,9 @@ from .freezing import freeze
 from .references import References
 
 MAX_DEPTH = 12  # deeper parts are left out, which also ends cycles
-# The states of a long trace share most entries of their containers, so their digests are kept.
-# Equal terms have equal digests, since no term is a bare bool or float.
+# The size of the caches of digests. The states of a long trace share most entries of their
+# containers. Caching by equality is safe, since no term is a bare bool or float, which could equal
+# an int.
 MAX_ENTRIES = 1 << 14
 FEW_ENTRIES = 8
 entry_digest = lru_cache(MAX_ENTRIES)(digest)
@@ -64,14 +67,16 @@ WITHOUT_ATTRIBUTES = frozenset(
         *(tuple, list, deque, set, frozenset, dict, defaultdict, OrderedDict, Counter),
     }
 )
-# Namesakes are numbered by a walk over code objects, and Python 3.12 has none for comprehensions.
+# Matches the suffix, such as "#2", that tells definitions of one name apart. It is dropped, because
+# the numbering follows code objects, and from Python 3.12 comprehensions have none.
 NUMBER = re.compile(r"#\w+")
-# What the file format calls a program's event loop, its settings and its remaining overlaps.
+# The names in stored traces for a program's event loop, its settings, and the number of overlapping
+# inputs that it may still get.
 PROGRAM_FIELDS = ("_loop", "_settings", "_overlaps")
 
 
 class Label(Enum):
-    """The file format's words for objects of a runtime. They stay if a class is renamed."""
+    """The names in stored traces for a runtime's classes. They stay fixed if a class is renamed."""
 
     LOOP = "Loop"
     SETTINGS = "Settings"
@@ -103,7 +108,8 @@ class Summarizer:
         self.references = references
         self.linked: dict[tuple[int, int], Term] = {}  # by record number and remaining depth
         self.is_as_released = True  # false once it has omitted what releases up to 0.4 included
-        self.sorts_classes = True  # in a library's objects, unlike releases up to 0.5
+        # Whether to sort tuples of classes in a library's objects. Releases up to 0.5 did not.
+        self.sorts_classes = True
 
     def summary(self) -> str:
         return digest(self.term(self.form[0], MAX_DEPTH))
@@ -131,7 +137,7 @@ class Summarizer:
         return self.record(term, depth) if len(term) == RECORD_LENGTH else term
 
     def terms(self, terms: Sequence[Term], depth: int) -> list[Term]:
-        """Return `term` of each, but without a call in Python for the usual entries of a queue."""
+        """Return the stable parts of each term. A long sequence uses the cached `flat_digest`."""
         if not depth or len(terms) <= FEW_ENTRIES:
             return [self.term(term, depth) for term in terms]
         return [
@@ -144,7 +150,8 @@ class Summarizer:
         layout = self.references.describe(type(value))[0]
         if layout.is_program or not layout.is_frozen:
             return self.label(name)
-        # A state that holds a frozen constant is merged with one that holds its copy.
+        # Summarize an immutable constant by value, since the search merges a state that holds the
+        # constant with a state that holds a copy.
         form = freeze(value, self.references, unordered=True, lenient=True).form
         if form[0] == (REFERENCE, name):
             return self.label(name)
@@ -165,7 +172,7 @@ class Summarizer:
             attributes = [
                 (label, self.term(value, depth - 1))
                 for label, value in zip(names, values, strict=True)
-                # ".0" is the source of a generator expression, and no iterator from 3.15 on.
+                # Skip ".0", the source of a generator expression, which changed type in 3.15.
                 if label != ".0" and not label.endswith("__")
             ]
         if not parts and not attributes:
@@ -188,7 +195,7 @@ def has_stable_attributes(kind: type) -> bool:
 
 
 def stable_name(name: str) -> str:
-    """Return the last part of a reference's name, or "" for one of the standard library."""
+    """Return the last part of a dotted name, or "" if the name is from the standard library."""
     module, _, qualname = name.rpartition(":")
     if module.partition(".")[0] in sys.stdlib_module_names:
         return ""

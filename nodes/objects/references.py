@@ -1,12 +1,15 @@
-"""Process-independent names for what a state holds by reference: code and constants.
+"""Give classes, functions and constants names that are the same in every process.
 
-The name of the model's module depends on how it was loaded, so the user's definitions are named
-by `__qualname__` alone. Namesakes are numbered in the order of a walk from the model's roots,
-which is the same in every process. Library definitions are named `module:qualname`. Whatever
-neither rule finds gets a *local* name, which is distinct but means nothing to another process.
+A stored (*frozen*) state refers to such objects by name instead of copying them.
 
-Code compares a sentinel with `is`, so a state must hold it by reference rather than as a copy.
-`reachability.Scan` finds the user's; those of the modules that it skips are looked up here.
+* The user's definitions are named by `__qualname__` alone, since their module's name depends on how
+  it was loaded. Definitions with equal names are numbered in the order of a reproducible walk from
+  the model.
+* A library's definitions are named `module:qualname`.
+* Anything else gets a *local* name, which is unique but means nothing to another process.
+
+Sentinels need names too, because code compares them with `is`. `reachability.Scan` finds the user's
+sentinels. This file finds those of the modules that `Scan` skips.
 """
 
 from __future__ import annotations
@@ -57,48 +60,51 @@ class FunctionCode:
 
 class FreezerHooks(Hooks):
     def extend(self, references: References) -> None:
-        """Teach a network's freezer to read the objects of a `Runtime`. Plain nodes have none."""
+        """Let a `Runtime` set up `references` to freeze its own objects. By default, do nothing."""
 
 
 class NodeGlobals(Protocol):
-    """Lets properties see the globals and clocks of which each node has its own values."""
+    """Gives property functions access to the globals and clocks that differ from node to node."""
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
-        """Return whether a property that reads these values of a node may see more of it."""
+        """Return whether a property that reads these values of a node may also see its globals."""
 
     def adapt(
         self, function: Callable[..., Any], call: PropertyCall, on_copies: bool = False
     ) -> PropertyCall:
-        """Return a version of `call`, which evaluates `function`, that has the nodes' globals.
+        """Wrap `call`, which evaluates the property `function`, so that it sees the nodes' globals.
 
-        With `on_copies`, the nodes will take no further step.
+        `on_copies` says that the nodes passed to it will take no further step.
         """
 
 
 class DynamicClasses(Container[object], Protocol):
-    """The classes that steps have made. Each copy of a node has its own, so they count as data."""
+    """The classes that node code has created while running.
+
+    Each copy of a node has its own version of such a class, so the class counts as data.
+    """
 
     def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
         """Return `layout`, extended to read such a class or an instance of one."""
 
     def first_equal(self, code: CodeType) -> CodeType:
-        """Return one object for the equal codes that are generated for each copy of a class."""
+        """Return the first code object seen that equals `code`, which each class copy generates."""
 
 
 class References:
-    """Gives code and constants names that are the same in every process.
+    """A registry of names for code and constants, which are the same in every process.
 
-    A frozen state holds such an object as a term, usually (REFERENCE, name), and not as a copy. The
-    definitions that `roots` lead to are named first, and others as they are met. `_aliases`
-    replaces the names of the user's modules, which depend on how they were loaded. `local_names`
-    are those that mean nothing to another process.
+    A frozen state holds such an object as a *term*, usually the tuple (REFERENCE, name), and not as
+    a copy. The definitions reachable from `roots` are named first, and others as they are met.
+    `_aliases` replaces the names of the user's modules, which depend on how they were loaded.
+    `local_names` are the names that mean nothing to another process.
     """
 
     def __init__(self, roots: Iterable[object] = (), sealed: Iterable[str] = ()) -> None:
         self.sealed = frozenset(sealed)  # packages; see `programs/sealing.py`
         self.objects: dict[str, Any] = {}  # by name
-        self.terms: dict[int, Term] = {}  # of code, by address
-        self.constants: dict[int, Term] = {}  # of data, by address
+        self.terms: dict[int, Term] = {}  # the term of each definition, by address
+        self.constants: dict[int, Term] = {}  # the term of each constant, by address
         self.classes: dict[type, tuple[ClassLayout, str]] = {}  # the results of `describe`
         self.layout_of: Callable[[type], ClassLayout] = class_layout  # a runtime may set this
         self.hashes: Hashes | None = None  # likewise
@@ -110,7 +116,7 @@ class References:
         self.by_image: dict[bytes | None, Any] = {}  # recent results of `freeze`
         self.image_bytes = 0
         self.local_names: set[str] = set()
-        self.is_searching = False  # if so, which constants are added depends on the process
+        self.is_searching = False  # constants added during a search get local names
         self._uses: Counter[str] = Counter()  # how many namesakes each name has had
         self._codes: dict[tuple[int, int], FunctionCode] = {}  # by the addresses of its two parts
         self._aliases: dict[str, str] = {}  # by the name of a module of the user
@@ -121,10 +127,10 @@ class References:
             self._add_root(root)
 
     def add_constant(self, name: str, value: object, with_parts: bool = True) -> None:
-        """Hold a module-level object and its mutable parts by reference.
+        """Register a module-level object and its mutable parts, for states to refer to by name.
 
-        `name` is its dotted name. A part is named by its path from there. Without `with_parts`,
-        only the object itself is named.
+        `name` is the object's dotted name. A part is named by its path from the object. If not
+        `with_parts`, only the object itself is registered.
         """
         if module := self._user_module(name):
             name = name[len(module) + 1 :]
@@ -162,7 +168,7 @@ class References:
         return self.classes[kind]
 
     def most_namesakes(self) -> int:
-        """Return how often a definition that no root leads to has been made anew."""
+        """Return the most times that one locally named definition has been created again."""
         return max((uses for name, uses in self._uses.items() if name.startswith("?:")), default=0)
 
     def portable_path(self, dotted: str) -> str:
@@ -171,7 +177,7 @@ class References:
         return self._aliases.get(module, "") + dotted[len(module) :]
 
     def add_sentinels(self) -> None:
-        """Hold by reference the `object()` sentinels of the standard modules imported so far."""
+        """Register the `object()` sentinels of the standard modules that are imported so far."""
         if len(sys.modules) != len(self._sentinel_modules):
             previous = self._sentinel_modules
             self._sentinel_modules = set(sys.modules)
@@ -179,7 +185,10 @@ class References:
                 self._add_importable(bare_sentinels(module))
 
     def term(self, item: Any) -> Term:
-        """Return the term for a part of the program, or None for a closure or bound method."""
+        """Return the term by which a state refers to a class, function, module, enum or the like.
+
+        Return None for a closure or a bound method, which a state copies as data.
+        """
         if id(item) in self.terms:
             return self.terms[id(item)]
         if is_a(item, Enum):
@@ -198,7 +207,7 @@ class References:
         return self._definition_term(item)
 
     def code_of(self, function: FunctionType) -> FunctionCode:
-        """Return the named code of a closure."""
+        """Return the `FunctionCode` of a closure, and give it a name if it has none yet."""
         code = function.__code__
         if (
             self.step_classes is not None
@@ -232,7 +241,7 @@ class References:
         return self.objects[name]
 
     def _add_importable(self, constants: Iterable[tuple[str, object]]) -> None:
-        """Hold by reference constants whose names any process can look up."""
+        """Register (name, constant) pairs whose names any process can look up."""
         for name, instance in constants:
             self.objects[name] = instance
             self.constants.setdefault(id(instance), (REFERENCE, name))
@@ -274,10 +283,10 @@ class References:
         return (ENUM, self.term(kind)[1], member._value_) if type(member._value_) is int else None
 
     def _definition_term(self, item: Any) -> Term:
-        """Name a class or function that no root led to. Return None if it is data: a closure.
+        """Name a class or function that no root led to, and return its term. A closure gives None.
 
-        The name is the importable one if that leads back to the item, then one from a walk of its
-        module, and as a last resort a local name.
+        The name under which the item can be imported is preferred. Next comes a name from a walk of
+        its module, and as a last resort a local name.
         """
         module, qualname = origin(item)
         name = qualname if module in self._aliases else f"{module}:{qualname}"
@@ -321,10 +330,10 @@ class References:
         return names
 
     def _define(self, name: str, item: object) -> Term:
-        """Return the term of a part of the program, naming it if it is new."""
+        """Return the term of a definition, and register it under `name` if it is new."""
         if id(item) not in self.terms:
             if ":" in name and (owner := self._find(name)) is not None:
-                self.objects.setdefault(name, owner)  # the importable namesake has no number
+                self.objects.setdefault(name, owner)  # the importable one keeps the plain name
             self.terms[id(item)] = REFERENCE, self._register(name, item)
         return self.terms[id(item)]
 
@@ -378,8 +387,9 @@ def origin(item: Any) -> tuple[str, str]:
     return str(getattr(owner, "__module__", None) or "builtins"), name
 
 
-# By module and name. Each check asks for the same few, and `object` may have thousands of
-# subclasses. A miss is not kept, since an import may yet define the type.
+# The results of `hidden_type`, by module and name. Each check asks for the same few, and `object`
+# may have thousands of subclasses to search. A miss is not cached, since an import may yet define
+# the type.
 HIDDEN_TYPES: dict[tuple[str, str], type] = {}
 
 

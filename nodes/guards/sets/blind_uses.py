@@ -1,8 +1,10 @@
-"""Tell from the source whether a use of a set is *blind*: it has one result in every order.
+"""Decide from source code whether a use of a set has the same result in every iteration order.
 
-This decides where a built set has only the interpreter's order: in properties, moves and programs,
-and in C code that no listener sees. A use that is wrongly taken for blind gives a false `holds`;
-in doubt, it is not.
+Such a use is called *blind*: `len(s)` is blind, but `next(iter(s))` is not. The checker cannot try
+every order of a set that is built in a property, a move or an asyncio program, or that C code reads
+directly. There, a use that is not blind gets a warning.
+
+A use wrongly judged blind could let a violated property pass. So in doubt, a use is not blind.
 """
 
 from __future__ import annotations
@@ -33,20 +35,24 @@ from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .taints import ANY_SET, Taint, contents
 
-ORDERING = {"sorted", "min", "max", "sum"}  # ties and rounding reveal the order
-DISPLAYING = {"print", *LOG_METHODS} - {"log"}  # which is also a common name for other things
+ORDERING = {"sorted", "min", "max", "sum"}  # blind, unless ties or rounding reveal the order
+DISPLAYING = {"print", *LOG_METHODS} - {"log"}  # `log` is also a common name for other things
 COMBINING = {"union", "intersection", "difference", "symmetric_difference"}
-ORDER_BLIND = (  # whatever iterable they get
+ORDER_BLIND = (  # these functions are blind for any iterable
     {"set", "frozenset", "len", "any", "all", "bool", "isinstance", "choose"}
     | {"issubset", "issuperset", "isdisjoint", "note"}
     | {f"{name}{suffix}" for name in COMBINING for suffix in ("", "_update")}
     | DISPLAYING
 )
-PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}  # keep the order
+# These pass the order on to their result.
+PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}
 
 
 def is_inexact(value: Any, depth: int = 3) -> bool:
-    """Return whether a value has parts that may round in a sum, or tie although they differ."""
+    """Return whether a value has parts that make `sum` or `sorted` depend on their input's order.
+
+    Floats round in a sum. Sets, or a mix of bools and ints, may tie in a sort although they differ.
+    """
     parts = [part for _, part in contents(value)] if depth else []
     kinds = {*map(type, parts)}
     if type(value) is float or not kinds.isdisjoint({set, frozenset, *PLAIN_SETS}):
@@ -56,14 +62,14 @@ def is_inexact(value: Any, depth: int = 3) -> bool:
 
 
 def has_partial_order(kind: type) -> bool:
-    """Return whether the instances of a class may differ although neither is less."""
+    """Return whether two different instances of a class may tie, so that neither is less."""
     if is_dataclass_type(kind) and getattr(vars(kind).get("__dataclass_params__"), "order", False):
         return not all(field.compare for field in fields(kind))
     return not {"__lt__", "__gt__"}.isdisjoint(vars(kind))
 
 
 def call_of(function: ast.expr, arguments: list[ast.expr], place: ast.AST) -> ast.Call:
-    """Return the syntax of a call that a library makes."""
+    """Return a synthetic `ast.Call` at `place`, for a call that a library makes, as `map` does."""
     return ast.fix_missing_locations(ast.copy_location(ast.Call(function, arguments, []), place))
 
 
@@ -72,7 +78,7 @@ def is_users(function: Function) -> bool:
 
 
 def is_kept(name: str, node: ast.AST, displaying: set[str]) -> bool:
-    """Return whether a variable is read for more than to raise or to log it."""
+    """Return whether `node` uses the variable `name` other than to raise or to log it."""
     if isinstance(node, ast.Raise) or called_name(node) in displaying:
         return False
     parts = ast.iter_child_nodes(node)
@@ -111,7 +117,7 @@ def only_cancels(
 
 
 class Definitions:
-    """The functions and classes of a model, and the values that attributes have at the start."""
+    """An index of a model's functions and classes, and of the initial values of attributes."""
 
     def __init__(
         self, functions: Sequence[Function], constants: Iterable[object], observes_sends: bool
@@ -123,7 +129,7 @@ class Definitions:
             self.by_name.setdefault(callable_name(function.code), []).append(function)
             for decorator in getattr(function.tree, "decorator_list", ()):
                 match getattr(decorator, "func", decorator):
-                    case ast.Attribute(ast.Name(generic), "register"):  # as of `singledispatch`
+                    case ast.Attribute(ast.Name(generic), "register"):  # as in `singledispatch`
                         self.by_name.setdefault(generic, []).append(function)
         self.constants: list[Any] = [*constants]
         self.classes = [
@@ -156,7 +162,7 @@ class Definitions:
 
     @cached_property
     def has_set_subclass(self) -> bool:
-        """Whether some set may have a class of its own, whose iteration no listener sees."""
+        """Whether the model may use a subclass of `set`, whose iteration cannot be intercepted."""
         values = [*self.constants, *(value for _, value in self.attributes)]
         kinds = [value if is_a(value, type) else type(value) for value in values]
         sets = [kind for kind in kinds if issubclass(kind, set | frozenset)]
@@ -168,7 +174,7 @@ class Definitions:
 
 
 class BlindUses:
-    """Judges the uses in one function, whose constants are in `scope`."""
+    """Decides which uses of sets in one function are blind. `scope` has its constants."""
 
     def __init__(
         self, definitions: Definitions, function: Function, scope: Mapping[str, object]
@@ -178,7 +184,11 @@ class BlindUses:
         self.scope = scope
 
     def is_blind_call(self, node: ast.Call, has_blind_consumer: bool, is_set_method: bool) -> bool:
-        """Return whether the order of a call's arguments cannot show in its consumer."""
+        """Return whether a call hides the iteration order of its arguments.
+
+        A call such as `list(s)` passes the order on, so it is blind only if its result is used
+        blindly (`has_blind_consumer`).
+        """
         name = called_name(node)
         if name == "broadcast":
             return not self.definitions.observes_sends
@@ -202,28 +212,29 @@ class BlindUses:
         return not (self.definitions.may_tie and name != "sum") and not self.may_be_inexact(node)
 
     def may_be_inexact(self, node: ast.Call) -> bool:
-        """Return whether floats or the like may occur in the values that an aggregate gets."""
+        """Return whether a call such as `sum` or `sorted` may get values that round or tie."""
         values = getattr(node.args[0], "elt", node.args[0]) if node.args else node
         if isinstance(values, ast.Compare) or called_name(values) == "len":
             return False
         is_sum = called_name(node) == "sum"
         variables = stored_names(node)
         table = node.args[0].value if node.args and type(node.args[0]) is ast.Subscript else None
-        # The member itself breaks the ties of a key, so the key's other parts cannot show an order.
+        # Look only at the positional arguments. A `key` that gets here includes the member itself,
+        # which breaks all ties.
         for part in ast.walk(ast.Tuple(node.args)):
             known = [] if getattr(part, "id", None) in variables else self.known(part)
             match part:
                 case ast.Div() | ast.Constant(float()) | ast.Name("float"):
                     known = [0.0]
-                case _ if part is table:  # its entries are not compared with one another
+                case _ if part is table:  # in `table[key]`, only one entry is aggregated
                     known = [entry for value in known for _, entry in contents(value)]
-            # Equal floats are interchangeable in a sort, so there only mixed values count.
+            # A plain float matters only in a sum, since equal floats are interchangeable in a sort.
             if any(is_inexact(v) and (is_sum or type(v) is not float) for v in known):
                 return True
         return False
 
     def is_blindly_consumed(self, node: ast.expr) -> bool:
-        """Return whether only the content is read of a list or dict in the order of a set."""
+        """Return whether `node` builds a list or dict whose order is never read."""
         match node:
             case ast.Call(ast.Name("list" | "tuple") | ast.Attribute(_, "fromkeys")) if (
                 node not in self.parents
@@ -264,7 +275,7 @@ class BlindUses:
         )
 
     def calls_logger(self, call: ast.Call) -> bool:
-        """Return whether a call is known to go to a logger, whatever else has such a method."""
+        """Return whether the object whose method is called is known to be a logger."""
         owners = self.known(call.func.value) if isinstance(call.func, ast.Attribute) else []
         return bool(owners) and all(map(is_of_log_package, owners))
 
@@ -276,7 +287,12 @@ class BlindUses:
         return False
 
     def iteration_of(self, node: ast.AST, form: Iteration | None) -> Iteration | None:
-        """Tell the uses of `node` that tasks may be indifferent to from other loops and copies."""
+        """Return `form`, the way `node` iterates over a set, with flags for asyncio idioms.
+
+        CANCEL marks a loop that only cancels each task, and GATHER marks `await gather(*tasks)`
+        with an unused result. The order of the tasks may not matter in those. Return None if a
+        library makes the call, or if `form` is None.
+        """
         if node not in self.parents:  # a call that a library makes, perhaps much later
             return None
         is_copy = isinstance(node, ast.Call) and form is Iteration.COPY
@@ -310,11 +326,17 @@ class BlindUses:
         return is_simple and is_dotted and key == member
 
     def is_any_set(self, node: ast.expr, taint: Taint) -> bool:
-        """Return whether an expression with this taint is known to be a set, and not a Counter."""
+        """Return whether an expression is known to be a set, and not a dict such as a Counter.
+
+        `taint` is what the flow analysis has inferred about the expression's value.
+        """
         return bool(taint & ANY_SET) and not any(isinstance(v, dict) for v in self.known(node))
 
     def has_own_method(self, node: ast.expr, name: str) -> bool:
-        """Return whether a method such as `update` is known not to be that of a container."""
+        """Return whether `node` is known to be an instance of a model's class that defines `name`.
+
+        A method such as `update` is then not the built-in one of a set or dict.
+        """
         kinds = [*map(type, self.known(node))]
         is_own = all(kind in self.definitions.classes and name in vars(kind) for kind in kinds)
         return is_own and bool(kinds)

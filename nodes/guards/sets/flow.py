@@ -1,12 +1,13 @@
-"""Find where code may depend on the order of a set that the checker does not control.
+"""Find the source lines whose result may depend on a set order that the checker does not vary.
 
-A set in a call's input is a view, which is iterated in every order (`nodes/values/sets.py`). One
-that is built during the call, or is a constant, is not. This taint analysis follows such sets
-through variables, attributes, containers and calls, which it resolves by name. A use that it does
-not recognize as free of order is reported. `nodes/guards/explored_sets.py` drops those whose orders
-are run.
+A set stored in a node or message reaches a handler as a *view*: a subclass of `set` that is
+iterated in every order (`nodes/values/sets.py`). A constant set, or one built during the call, has
+only Python's order. This static analysis follows those sets through variables, attributes,
+containers and calls. It resolves calls by name.
 
-See `taints.py` for what a taint is, and `blind_uses.py` for the recognized uses.
+A value's *taint* says where in the value there are sets (`taints.py`). A use is *blind* if it has
+the same result in every order, as `len(s)` does (`blind_uses.py`). Every other use is reported.
+`nodes/guards/explored_sets.py` then drops the uses that the search runs in every order anyway.
 """
 
 from __future__ import annotations
@@ -97,13 +98,16 @@ from .taints import (
 )
 
 MAX_CALL_DEPTH = 12
-# To give up on a call that gets a set means a warning, even if the callee only adds to it.
+# A call that gets a set is followed deeper. Giving up on it causes a warning, even if the callee
+# only adds to the set.
 MAX_DEPTH_WITH_SET = 24
-# A function is analyzed once for each combination of taints, and those can grow exponentially.
-# So the work is limited. Its unit is the visit of one expression with a small taint.
+# The analysis stops after MAX_WORK units, since it analyzes a function once for each combination of
+# taints, and their number can grow exponentially. Visiting an expression costs one unit, plus one
+# for every PATHS_PER_WORK paths in its taint.
 MAX_WORK = 500_000
 PATHS_PER_WORK = 16
-# These do not iterate over their arguments. A set is safe with them, but a list of it is not.
+# These functions only compare or hash their arguments. Passing a set reveals no order, but passing
+# a list made from a set does.
 COMPARING = {"discard", "remove", "index", "count", "hash"}
 FORMATTING = {"str", "repr", "ascii", "format", "dumps", "pformat"}
 OPERATOR_METHODS = {
@@ -113,9 +117,10 @@ OPERATOR_METHODS = {
     ast.Sub: "sub",
     ast.Add: "add",
 }
-SPREAD = "**"  # among the keywords of a call: what `*items` and `**table` may give any parameter
+# A pseudo keyword of a call, for the taint that `*items` and `**table` may give any parameter.
+SPREAD = "**"
 SHALLOW_MODULES = ("itertools", "collections")
-REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # methods of a set
+REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # set methods that show order
 ITERATING = {  # the built-in functions that begin to iterate at once
     **dict.fromkeys(("iter", "enumerate", "zip", "map", "filter"), Iteration.LOOP),
     **dict.fromkeys(("min", "max", "sum"), Iteration.LOOP),
@@ -152,7 +157,7 @@ def final_texts(node: ast.expr) -> list[ast.expr]:
 def field_names(kind: Any) -> Sequence[str]:
     """Return the fields of a dataclass or NamedTuple; none for anything else that code calls."""
     if not is_a(kind, type):
-        kind = stored_attribute(kind, "__origin__")  # as of `Pair[int]`
+        kind = stored_attribute(kind, "__origin__")  # for an alias such as `Pair[int]`
     if not is_a(kind, type):
         return ()
     return [f.name for f in fields(kind)] if is_dataclass_type(kind) else tuple_fields(kind)
@@ -177,11 +182,13 @@ class OutOfWork(Exception):
 class SetFlow:
     """Finds the places where `functions` may iterate over a set whose order is not explored.
 
-    `scan` has the constants that they can reach. `inputs` are nodes and messages as calls get them.
-    `properties` has the code of the property functions. With `keeps_sets`, a set does not become a
-    view when it is stored. With `observes_sends`, the order of a broadcast matters. Without
-    `follows_libraries`, the calls that library code makes are not entered: by name alone, `add`
-    would lead to every class of a large library.
+    * `scan` has the constants that the functions can reach.
+    * `inputs` are nodes and messages, in the form in which handlers get them.
+    * `properties` has the code objects of the property functions.
+    * If `keeps_sets`, a stored set stays an ordinary set instead of becoming a view.
+    * If `observes_sends`, the order of a broadcast's messages matters.
+    * If not `follows_libraries`, calls made by library code are not entered. Resolved by name
+      alone, `add` would lead to every class of a large library.
     """
 
     def __init__(
@@ -203,7 +210,7 @@ class SetFlow:
         for value in scan.visited.values():
             if type(value) is FunctionType and id(value.__code__) in scan.code:
                 self.captured.setdefault(value.__code__, {}).update(captured_by(value))
-        self.kept: Taints = {}  # of the attributes, at the start of any call
+        self.kept: Taints = {}  # the taints of attributes at the start of any call
         for kind in self.definitions.classes:
             for name, value in vars(kind).items():
                 if name not in field_names(kind) and name[:2] != "__":
@@ -214,7 +221,8 @@ class SetFlow:
         # The results of `analyze`, by the function and the taints with which it was entered.
         self.summaries: dict[tuple[Function, object], tuple[Taint, Taints]] = {}
         self.places: dict[SetUse, None] = {}  # the findings
-        self.type_tests: dict[tuple[Function, int], None] = {}  # where a view fails to be a `set`
+        # The lines with a test such as `type(x) is set`, which is false for a view.
+        self.type_tests: dict[tuple[Function, int], None] = {}
 
     def add_attribute(self, name: str, value: object, leaf: str | None) -> None:
         self.definitions.attributes.append((name, value))
@@ -222,26 +230,33 @@ class SetFlow:
             self.kept[name] = self.kept.get(name, CLEAN) | taint
 
     def keep(self, name: str, taint: Taint) -> None:
-        """Record that an attribute gets a value, of whose sets later calls see some unchanged."""
+        """Record in `kept` the sets that later calls will find in an attribute that is assigned.
+
+        A set built during the call becomes a view when it is stored, unless `keeps_sets`.
+        """
         lasting = taint if self.keeps_sets else renamed(taint, BUILT, VIEW)
         kinds = (FIXED, BUILT, VIEW, EMPTY, CLASS, ITERABLE, *[KEYS] * self.keeps_sets)
         if paths := {path for path in lasting if path[-1] in kinds}:
             self.kept[name] = self.kept.get(name, CLEAN) | paths
 
     def passed(self, taints: Taints) -> Taints:
-        """Return the taints of attributes that go into a call, or come out of it.
+        """Return the attribute taints to pass into a call, or back out of it.
 
-        With `keeps_sets`, `kept` has them already. A function would otherwise be analyzed once for
-        each combination of them, which does not end in a large library.
+        With `keeps_sets`, only STORED is passed, since `kept` has all the others. Passing them too
+        would analyze a function once for each of their combinations, which never ends in a large
+        library.
         """
         if self.keeps_sets:
             return {STORED: taints[STORED]} if taints.get(STORED) else {}
         return attributes_in(taints)
 
     def find_uses(self, roots: Sequence[Function]) -> None:
-        """Add to `places` each use that may reveal the order of such a set. Raises OutOfWork."""
+        """Analyze `roots`, and add to `places` each use that may reveal a set's order.
+
+        Raises OutOfWork after MAX_WORK units of work.
+        """
         before = None
-        while before != self.kept:  # it only grows, and paths are bounded
+        while before != self.kept:  # ends, as `kept` only grows and paths are bounded
             before = dict(self.kept)
             self.summaries.clear()
             for function in roots:
@@ -268,10 +283,10 @@ class SetFlow:
         return self.summaries[key]
 
     def give_up(self, function: Function, taints: Taints) -> None:
-        """Account for a call that is too deep to follow.
+        """Handle a call that is too deep to follow: report it if an argument holds a set.
 
-        Its attributes may be read by any function, each of which is analyzed from its start. So
-        only a set among the arguments is a reason to report the call itself.
+        Tainted attributes need no report. They are added to `kept`, and so reach every function
+        that may read them, since each is also analyzed from its start.
         """
         for name, taint in taints.items():
             if name.startswith("."):
@@ -306,11 +321,13 @@ class Body:
         self.depth = depth
         is_followed = flow.follows_libraries or is_users(function)
         self.callees = flow.definitions.by_name if is_followed else {}
-        self.result = CLEAN  # of all that was returned so far
+        self.result = CLEAN  # the joined taint of all values returned so far
         self.closures: dict[Def, None] = {}
-        self.aliases: dict[str, list[str]] = {}  # by variable, those that it was assigned
+        self.aliases: dict[str, list[str]] = {}  # for each variable, the other names of its value
         self.is_property = not depth and function.code in flow.properties
-        self.verdict_texts: list[ast.expr] = []  # these describe a violation, whatever they say
+        # The f-strings that a property returns. Any text means a violation, so its order is
+        # irrelevant.
+        self.verdict_texts: list[ast.expr] = []
         self.singles: set[ast.expr] = set()  # sets that were just found to have one member
         self.is_displayed = False  # whether the current expression is an argument of a log call
 
@@ -329,18 +346,21 @@ class Body:
             self.flow.places[SetUse(self.function, node.lineno, node.end_lineno, form)] = None
 
     def compare(self, node: ast.expr, first: Taint, second: Taint) -> None:
-        """Note a comparison or lookup of an exact type, if the other side has the class `set`."""
+        """Add a line to `type_tests` if it compares `type(...)` with the class `set`."""
         for one, other in ((first, second), (second, first)):
             if (TYPE,) in one and any(path[-1] == CLASS for path in other):
                 self.flow.type_tests[self.function, node.lineno] = None
 
     def grow(self, taint: Taint, is_single: bool) -> None:
-        """Note that a set with this taint gets members. Any default may be an alias of it."""
+        """Record that members are added to a set, if it may be an empty default (EMPTY).
+
+        One count, ADDED, serves all such defaults, since any two may be the same set.
+        """
         if (EMPTY,) in taint:
             self.taints[ADDED] = ONE if is_single and not self.taints.get(ADDED) else ONE | MANY
 
     def current(self, taint: Taint) -> Taint:
-        """Return a taint in which the defaults that may have two members count as built."""
+        """Return `taint` with its EMPTY sets also marked BUILT, if they may have two members."""
         has_grown = self.flow.keeps_sets or self.taints.get(ADDED, CLEAN) >= MANY
         return taint | renamed(taint, EMPTY, BUILT) if has_grown else taint
 
@@ -364,12 +384,18 @@ class Body:
                     self.visit(statement)
 
     def visit_error(self, node: ast.expr) -> None:
-        """Visit what goes into an exception. Unless it is read, it only describes a failure."""
+        """Visit an expression that goes into an exception, if the user's code may read exceptions.
+
+        Otherwise the expression only describes a failure, and the order of a set in it is harmless.
+        """
         if is_users(self.function) and self.definitions.reads_errors:
             self.visit(node)
 
     def visit(self, node: ast.AST, is_blind: bool = False) -> Taint:
-        """Return the taint of an expression whose consumer may not be given a broadcast."""
+        """Return an expression's taint, and report a list of sends in a set's order (SENDS).
+
+        Such a list is harmless only as a handler's result, or if its use `is_blind`.
+        """
         taint = self.visit_result(node, is_blind)
         self.flow.work_left -= 1 + len(taint) // PATHS_PER_WORK
         if self.flow.work_left < 0:
@@ -379,7 +405,10 @@ class Body:
         return taint - {(SENDS,)}
 
     def visit_result(self, node: ast.AST, is_blind: bool = False) -> Taint:
-        """Return the taint of an expression that may be on its way to the handler's result."""
+        """Return an expression's taint, for a value that may become the handler's result.
+
+        Unlike `visit`, this does not report a list of sends in a set's order (SENDS).
+        """
         match node:
             case ast.stmt():
                 self.visit_statement(node)
@@ -400,7 +429,7 @@ class Body:
                 return NEW_SET | self.visit_display(members, is_blind=True)
             case ast.Tuple([first, second]) if ast.Starred not in (type(first), type(second)):
                 pair = wrapped(self.visit(first), FIRST)
-                taint = self.visit_result(second)  # perhaps the sends, after the node
+                taint = self.visit_result(second)  # a handler may return (node, sends)
                 return pair | wrapped(taint - {(SENDS,)}, SECOND) | (taint & {(SENDS,)})
             case ast.List(members) | ast.Tuple(members):
                 return self.visit_display(members, is_blind)
@@ -459,7 +488,7 @@ class Body:
         return CLEAN
 
     def visit_display(self, members: Iterable[ast.expr], is_blind: bool) -> Taint:
-        """Return the taint of `[*a, b]` or the like. It is a broadcast if it has one as a part."""
+        """Return the taint of a literal such as `[*a, b]`. It has the mark SENDS if a part does."""
         taint = CLEAN
         for member in members:
             if isinstance(member, ast.Starred):
@@ -505,7 +534,7 @@ class Body:
                 taint = self.visit(subject)
                 for case in cases:
                     self.bind_pattern(case.pattern, taint)
-                # []: no case matches.
+                # The empty branch stands for no case matching.
                 self.visit_branches([[], *([*filter(None, [c.guard]), *c.body] for c in cases)])
             case ast.Return(ast.expr() as value):
                 self.verdict_texts = final_texts(value) if self.is_property else []
@@ -557,7 +586,7 @@ class Body:
         self.taints = after
 
     def visit_loop(self, node: ast.For | ast.AsyncFor | ast.While) -> None:
-        """Visit a loop again until a pass sees all that the previous one has assigned."""
+        """Visit a loop repeatedly, until a pass leaves all taints unchanged."""
         before = None
         while before != self.taints:
             before = dict(self.taints)
@@ -575,11 +604,12 @@ class Body:
             self.taints |= {n: taint | self.taints.get(n, CLEAN) for n, taint in before.items()}
 
     def visit_source(self, source: ast.expr, target: ast.expr, is_blind: bool) -> Taint:
-        """Return the taint of what a loop runs over. The caller judges the order of the loop."""
+        """Return the taint of a loop's iterable. The caller decides whether to report the loop."""
         match source, target:
             case ast.Name(name), _ if (SUBSET,) in self.taints.get(name, CLEAN):
                 return self.taints[name]
-            # The subsets are the same in every order. Each read of the variable is then judged.
+            # `combinations(s, k)` gives the same subsets in every order of `s`. Only the order
+            # within each tuple varies, so mark the loop variable SUBSET and check its uses.
             case ast.Call(_, [members, size]), ast.Name() if called_name(source) == "combinations":
                 taint, _ = self.visit_all([members, size])
                 if is_set(taint) and "combinations" not in self.callees:
@@ -587,7 +617,10 @@ class Body:
         return self.visit(source, is_blind)
 
     def is_blind_loop(self, loop: ast.For) -> bool:
-        """Return whether a loop only searches, counts or sends. Taints the lists that it fills."""
+        """Return whether a loop's order cannot matter, because it only searches, counts or sends.
+
+        Lists that the loop fills with sends get the mark SENDS.
+        """
         member = ast.unparse(loop.target)
         statements = [each for each in loop.body if not self.uses.only_logs(each)]
         if all(self.uses.is_per_member(statement, member) for statement in statements):
@@ -643,7 +676,7 @@ class Body:
             taint |= wrapped(self.visit(node.key), KEY) | wrapped(self.visit(node.value), VALUE)
         else:
             taint |= wrapped(self.visit(node.elt))
-        if self.taints.get(ADDED) != added:  # that happens once for each member
+        if self.taints.get(ADDED) != added:  # the addition repeats for each member
             self.taints[ADDED] = ONE | MANY
         self.taints = outer | attributes_in(self.taints)
         return taint
@@ -683,14 +716,15 @@ class Body:
         """Return the taint of an attribute's stored value, and of any property so named."""
         name = f".{node.attr}"
         owner = self.visit(node.value)
-        if node.attr in ("add", "update"):  # the method may be called anywhere
+        if node.attr in ("add", "update"):  # the bound method may be called any number of times
             self.grow(owner, is_single=False)
         if node.attr in REVEALING:
             self.iterate(node, owner)
         taint = followed(owner, name) | wrapped(
             owner & ANY_SET if node.attr in COMBINING else CLEAN, RESULT
         )
-        if (CLASS,) in owner and node.attr in COMBINING | {"copy"}:  # even of a view, it is plain
+        # `set.union(x)` and the like return a plain set, even if `x` is a view.
+        if (CLASS,) in owner and node.attr in COMBINING | {"copy"}:
             taint |= wrapped(NEW_SET, RESULT)
         if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
             return taint_of(vars(module).get(node.attr))
@@ -735,7 +769,7 @@ class Body:
             callees = []
         if module == "asyncio.tasks" and name in ("wait", "as_completed"):
             for argument in (*node.args, *(keyword.value for keyword in node.keywords)):
-                self.visit(argument, is_blind=True)  # they make a set of it anyway
+                self.visit(argument, is_blind=True)  # these functions make a set of it anyway
             return CLEAN
         if kind is cast and node.args:
             return self.visit_result(node.args[-1], is_blind)
@@ -746,7 +780,7 @@ class Body:
         is_set_method = owner is not None and self.uses.is_any_set(owner, receiver)
         if name in ("add", "update", "union") or name.startswith("symmetric_difference"):
             self.grow(receiver, is_single=name == "add")
-        # A function of the user's may have any name.
+        # Trust the name to mean the built-in function only if no user's function may be meant.
         is_known = is_set_method or not callees or (not owner and name not in self.scope)
         is_blind = is_known and self.uses.is_blind_call(node, is_blind, is_set_method)
         is_blind |= is_set(returned) or (is_known and self.uses.is_blindly_consumed(node))
@@ -808,9 +842,10 @@ class Body:
             self.iterate(node, joined(arguments[:1]))  # the method may be `pop`
             return parts_of(given) | joined(attributes_in(self.taints).values()) | given
         if self.flow.keeps_sets and type(kind) is FunctionType and is_roamcheck(kind):
-            given = outside_objects(given)  # it never reads the user's fields, which are in `kept`
+            # The checker's functions never read the user's fields, whose taints are in `kept`.
+            given = outside_objects(given)
         # An unknown function may call its arguments, and return their parts in any shape.
-        is_shallow = (  # it iterates over its arguments, but not over their members
+        is_shallow = (  # the callee iterates over its arguments, but not over their members
             name in ("join", "reduce")
             or (not owner and name in vars(builtins))
             or (name != "starmap" and module in SHALLOW_MODULES)
@@ -818,10 +853,11 @@ class Body:
         is_builtin = (not owner and kind is None) or isinstance(owner, ast.Constant)  # or `join`
         form = ITERATING.get(name) if is_builtin else None
         self.iterate(node, joined(arguments) if name == "dict" else given, is_blind, form)
-        # Sets are only partially ordered, so a sort leaves them much as they come.
+        # Sets are only partially ordered, so a sorted list of sets still shows its input's order.
         compares_sets = name in ORDERING and members_of(given) & ANY_SET
-        # An object such as a web application has sets that its user cannot sort. The verdict on a
-        # program states that it tries one order of those.
+        # Unless libraries are followed, ignore the sets inside objects such as a web application,
+        # which the user cannot sort. The verdict on a program states that only one order of those
+        # sets is tried.
         held = given if self.flow.follows_libraries else outside_objects(given)
         if (compares_sets and is_set(given)) or (holds_set(held) and not (is_blind or is_shallow)):
             self.report(node)
@@ -831,7 +867,7 @@ class Body:
         if name != "map" or owner:  # `map` gives only what its function returns
             parts |= members
         if name == "defaultdict" and node.args:
-            # Its factory makes ordinary sets in later calls too.
+            # The factory of a defaultdict makes ordinary sets, not views, in later calls too.
             made = self.visit(call_of(node.args[0], [], node))
             parts |= renamed(made, BUILT, EMPTY if makes_empty_set(node.args[0]) else FIXED)
             return wrapped(parts | parts_of(parts_of(joined(arguments[1:]))), VALUE)
@@ -869,7 +905,10 @@ class Body:
     def construct(
         self, kind: Any, base: Taint, values: Taints, callees: Iterable[Function]
     ) -> Taint:
-        """Return the taint of a new record with these fields, and otherwise those of `base`."""
+        """Return the taint of a new record, such as a dataclass, whose fields have taints `values`.
+
+        The other fields keep their taints from `base`, as in `replace`.
+        """
         if is_a(kind, type) and is_dataclass_type(kind):
             for field in fields(kind):
                 default = taint_of(field.default) | followed(
@@ -916,9 +955,9 @@ class Body:
     def enter(
         self, callee: Function, receiver: Taint, arguments: list[Taint], keywords: Taints
     ) -> Taint:
-        """Analyze a call with arguments of these taints, and return the taint of its result.
+        """Analyze a call whose arguments have the given taints, and return its result's taint.
 
-        The callee sees the caller's attribute taints, and its own are copied back.
+        The callee starts with the caller's attribute taints, and its changes are copied back.
         """
         parameters = callee.tree.args
         names = [parameter.arg for parameter in (*parameters.posonlyargs, *parameters.args)]
@@ -938,7 +977,7 @@ class Body:
         return result
 
     def enter_special(self, method: str, receiver: Taint, arguments: list[Taint]) -> Taint:
-        """Analyze a call that Python makes without naming it, such as that of `__iter__`."""
+        """Return the taint of an implicit call of a user's method, such as `__iter__`."""
         callees = filter(is_users, self.callees.get(method, ()))
         return joined(self.enter(callee, receiver, arguments, {}) for callee in callees)
 

@@ -1,7 +1,11 @@
-"""Describe where in a value there are sets, for code that is read instead of run.
+"""Describe where a value contains sets, for the static analysis of set order in `flow.py`.
 
-A value's *taint* is the set of paths that lead from it to a set. Each step of a path is an
-attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last says what is there.
+A value's *taint* is the set of paths that lead from the value to a set. Each step of a path is an
+attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last element is the kind
+of set. So (".votes", MEMBER, BUILT) says that `value.votes` contains sets built by the code.
+
+A *view* is a set that the checker iterates in every order. A set stored in a node usually becomes
+one.
 """
 
 from __future__ import annotations
@@ -22,22 +26,22 @@ Taint: TypeAlias = frozenset[tuple[str, ...]]
 Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
 
 MEMBER = "[]"
-FIRST = ".0"  # of a pair
+FIRST = ".0"  # the first item of a pair
 SECOND = ".1"
-KEY = ".<key>"  # of what is known to be a dict
+KEY = ".<key>"  # a key of a value that is known to be a dict
 VALUE = ".<value>"
 RESULT = "()"
 STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
 BUILT = "built"  # a set that becomes a view once it is stored in a node
-FIXED = "fixed"  # one that never does, such as an instance of a subclass
-VIEW = "view"  # one whose orders are explored
+FIXED = "fixed"  # a set that never becomes a view, such as an instance of a subclass
+VIEW = "view"  # a set that the checker iterates in every order
 EMPTY = "empty"  # a default for a missing key, which has one order until it gets a second member
 ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE member, or MANY
 SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set
 TYPE = "type"  # a result of `type`, which for a view is not the built-in class
 CLASS = "class"  # set or frozenset itself
 ITERABLE = "iterable"  # an object whose `__iter__` is under test, and may run over a set
-KEYS = "keys"  # a view of a dict, whose operators build a set
+KEYS = "keys"  # a result of `dict.keys` or `dict.items`, whose operators build a set
 SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
 
 CLEAN: Taint = frozenset()
@@ -46,7 +50,7 @@ ONE: Taint = frozenset({("one",)})
 MANY: Taint = frozenset({("many",)})
 ANY_SET: Taint = frozenset({(BUILT,), (FIXED,), (VIEW,), (EMPTY,)})
 MAX_PATH = 6
-MAX_MEMBERS = 64  # that are inspected in each constant container
+MAX_MEMBERS = 64  # the most members that are inspected in each constant container
 
 
 def joined(taints: Iterable[Taint]) -> Taint:
@@ -54,12 +58,12 @@ def joined(taints: Iterable[Taint]) -> Taint:
 
 
 def wrapped(taint: Taint, step: str = MEMBER) -> Taint:
-    """Return the taint of a value from which `step` leads to a value with this taint."""
+    """Return the taint of an outer value, given the taint of its part at `step`."""
     return frozenset((step, *path) for path in taint if len(path) < MAX_PATH)
 
 
 def followed(taint: Taint, step: str = MEMBER) -> Taint:
-    """Return the taint of what `step` leads to."""
+    """Return the taint of a value's part at `step`, given the taint of the whole value."""
     return frozenset(path[1:] for path in taint if path[0] == step)
 
 
@@ -84,7 +88,7 @@ def part_at(taint: Taint, index: object) -> Taint:
 
 
 def renamed(taint: Taint, old: str, new: str) -> Taint:
-    """Return a taint in which the sets of one kind are of another."""
+    """Return `taint` with each set of the kind `old` changed to the kind `new`."""
     return frozenset((*path[:-1], new) if path[-1] == old else path for path in taint)
 
 
@@ -109,7 +113,8 @@ def outside_objects(taint: Taint) -> Taint:
 
 def taint_of(value: Any, leaf: str | None = None) -> Taint:
     """Return the taint of an existing value. `leaf` overrides the kind of its sets."""
-    # In a graph, very many paths lead to each part. The part is kept, so that its address is too.
+    # Memoize by address, since very many paths of an object graph may lead to one part. Each entry
+    # holds its part, so that the address is not reused.
     known: dict[tuple[int, int], tuple[object, Taint]] = {}
 
     def visit(part: object, depth: int) -> Taint:
@@ -137,7 +142,8 @@ def taint_from_parts(
     for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
         taint |= wrapped(visit(key, depth - 1), KEY)
     if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and contents_of(value)[1:]:
-        # A class node refers to a mutable constant, instead of holding a copy.
+        # A mutable constant set is FIXED: a node stores a reference to it, and not a copy that
+        # would become a view.
         taint = frozenset({(leaf or (BUILT if kind is frozenset else FIXED),)})
     for step, part in contents(value) if depth else ():
         taint |= wrapped(visit(part, depth - 1), step)
@@ -150,11 +156,12 @@ def has_checked_iterator(kind: type) -> bool:
 
 
 def contents(value: Any) -> Iterable[tuple[str, Any]]:
-    """Return the attributes of a data object, or the first members of a container, with steps."""
+    """Return (path step, part) for each attribute of an object, or a container's first members."""
     kind: Any = type(value)
     if names := tuple_fields(kind):
         return zip((f".{name}" for name in names), contents_of(value), strict=False)
-    # An instance never yields the column that its mapped class holds, with the sets inside it.
+    # Skip code and SQLAlchemy's declarations. A mapped class's `Column` contains sets, but reading
+    # that attribute of an instance never gives the `Column`.
     if issubclass(kind, type | FunctionType | ModuleType) or is_declaration(value):
         return ()
     if module_origin(kind.__module__).is_checked or kind.__name__ == "SimpleNamespace":

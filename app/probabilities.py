@@ -1,4 +1,4 @@
-"""`Probabilities`: the results for a list of loss rates, as a table and a plot."""
+"""Show a model's probabilities under several rates of message loss as a table and a plot."""
 
 from __future__ import annotations
 

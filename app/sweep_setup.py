@@ -1,4 +1,4 @@
-"""Check what a sweep or a comparison needs before it starts: its packages and local folders."""
+"""Check the packages and local folders that a sweep (a batch of checks) or a comparison needs."""
 
 from importlib.util import find_spec
 from pathlib import Path
@@ -12,7 +12,10 @@ from roamcheck.nodes.errors import EngineSetupError, UsageError
 
 
 def require_extra(folder: str, *, on_spark: bool) -> None:
-    """Raise EngineSetupError if a package is missing, and name the smallest extra that will do."""
+    """Raise EngineSetupError if pyspark or pyarrow is needed but missing.
+
+    The message names the smallest pip extra that supplies the package.
+    """
     if on_spark:
         refuse_on_windows("Spark", f"pass --master {NO_SPARK}")
     has_pyarrow = find_spec("pyarrow") is not None

@@ -1,7 +1,8 @@
-"""Run the checked handlers as real processes, driven by TCP connections and timers.
+"""Run a model's nodes as real processes, with TCP connections and timers.
 
-The code is protocol independent. A driver (`driver.py`) chooses the model's moves and sends each
-node (`node.py`) its part in them over a control connection (`cluster.py`). A node calls its
-handlers from `event_loop.py`. What differs between the transports is in `link_node.py`,
-`tcp_node.py` and `tcp_cluster.py`. `broker/` is a publish/subscribe service for applications.
+The nodes run the same handlers as in the checker, for any protocol. A driver (`driver.py`) chooses
+the environment's actions, such as breaking a link. It instructs each node (`node.py`) over a
+control connection (`cluster.py`). A node calls its handlers from `event_loop.py`. The transports
+are in `link_node.py`, `tcp_node.py` and `tcp_cluster.py`. `broker/` is a publish/subscribe service
+for applications.
 """

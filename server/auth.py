@@ -1,4 +1,6 @@
-"""Mutual authentication by challenge and response, so that the secret is never transmitted.
+"""Let both ends of a TCP connection prove that they share a secret, without transmitting it.
+
+The dialler, which opened the connection, and the acceptor exchange four lines of JSON:
 
     dialler:  {"nonce": A}
     acceptor: {"challenge": B}
@@ -41,7 +43,10 @@ def proof(secret: bytes, role: str, nonce: str, challenge: str) -> str:
 
 
 def read_token(line: bytes, key: str) -> str:
-    """Return the hexadecimal value of `key`. Raises AuthenticationError, quoting no input."""
+    """Return the hexadecimal string under `key` in a line of JSON.
+
+    Raises AuthenticationError, whose message never quotes the peer's input.
+    """
     with suppress(ValueError, TypeError, KeyError, RecursionError):
         if token := TOKEN.fullmatch(json.loads(line)[key]):
             return token[0]
@@ -56,7 +61,10 @@ def verify(line: bytes, expected: str) -> None:
 
 
 class Handshake:
-    """Takes over a connection's callbacks, and restores them once the peer is authenticated."""
+    """The acceptor's side of one handshake.
+
+    It takes over the connection's callbacks, and restores them once the peer is authenticated.
+    """
 
     def __init__(self, wire: Connection, secret: bytes) -> None:
         self.wire = wire
@@ -91,7 +99,7 @@ class Handshake:
     def on_lines(self, wire: Connection, lines: list[bytes]) -> None:
         """Feed lines to the handshake, and pass those after its end to the connection's owner."""
         try:
-            # The number of lines up to the handshake's last, or None if it needs more.
+            # The number of lines that the handshake has used, or None if it needs more.
             used = next((n for n, line in enumerate(lines, 1) if self.step(line)), None)
         except AuthenticationError as error:
             self.error = error
@@ -100,7 +108,8 @@ class Handshake:
         if used is not None:
             self.error = None
             wire.on_lines, wire.on_close, wire.max_line_bytes = self.saved
-            # The owner waits for an answer to its own lines; the handshake's do not count.
+            # Reset `answered`: the connection's owner waits for an answer to its own lines, and the
+            # lines of the handshake do not count.
             wire.answered.clear()
             self.finish()
             if lines[used:]:
@@ -112,7 +121,7 @@ class Handshake:
 
 
 class DiallerHandshake(Handshake):
-    """The side of the handshake that has sent the nonce."""
+    """The side of a handshake that has opened the connection and sent the nonce."""
 
     def step(self, line: bytes) -> bool:
         if line.startswith(ERROR_PREFIX):
@@ -126,7 +135,7 @@ class DiallerHandshake(Handshake):
 
 
 def accept(wire: Connection, secret: bytes | None) -> Connection:
-    """Return a new incoming connection, which reports lines only after authentication."""
+    """Make the incoming connection `wire` authenticate before it reports lines, and return it."""
     if secret is not None:
         Handshake(wire, secret)
         return wire

@@ -1,11 +1,13 @@
-"""Apply moves, faults and link requests to the running nodes.
+"""Control a model's running node processes: apply moves, faults and link changes to them.
 
-Each is one atomic step of the model. To match that, every participant is paused until all have been
-informed. When a link goes down, the driver counts the messages that had been delivered.
+The *driver* is the process that plays the environment in a test run. A *move* is an action of the
+environment, such as breaking a link. In the model, each move, fault or link change is one atomic
+step. To match that, the driver pauses every node involved until all have been informed. When a link
+goes down, the driver counts the messages that were delivered on it.
 
 The driver sends `{"do": COMMAND, ...}` on a node's control connection, and the node calls its
 method `on_COMMAND`. Replies come in the order of the commands, so they need no identifiers. Between
-them, a node may send notifications, which keep the driver's view of the network up to date.
+replies, a node may send notifications, which keep the driver's view of the network up to date.
 """
 
 from __future__ import annotations
@@ -64,7 +66,7 @@ class ControlConnection:
         (kind, data), *_ = json.loads(line).items()
         if kind == "re":
             reply = self.replies.popleft()
-            if not reply.done():  # an interrupt cancels it
+            if not reply.done():  # an interrupt may have cancelled the future
                 reply.set_result(data)
         elif kind == "failed":
             self.fail(data)
@@ -100,7 +102,8 @@ class Cluster:
     ) -> None:
         """Prepare a control connection to each of `addresses`, without opening it.
 
-        `detection_delay` is the most seconds until a node notices a disconnect; None: the default.
+        `detection_delay` is the longest time in seconds until a node notices a disconnect. None
+        selects `DETECTION_DELAY`.
         """
         self.config = config
         self.addresses = addresses
@@ -116,7 +119,8 @@ class Cluster:
         self.view = self.view_class(self.config.layout, self.config.initial[initial], self.nodes)
         self.rng = rng
         self.connected = set[frozenset[str]]()  # the pairs of nodes that have a socket
-        # Each node's pending requests to open or close links, at first those of its "wish" slot.
+        # Each node's pending requests to open or close links. The initial state holds the first
+        # requests under the key "wish".
         self.requests: dict[str, Queue] = {
             name: self.config.initial[initial].get(("wish", name, ""), ()) for name in self.nodes
         }
@@ -166,9 +170,10 @@ class Cluster:
                 await self.open_socket(u, v)
 
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
-        """Return whether the nodes' reports show no pending work and no message on its way.
+        """Return whether the nodes' reports show no pending work and no message in flight.
 
-        By peer, a report counts the messages that the node has `sent` and those that `came` to it.
+        A report counts, for each peer, the messages that the node has sent ("sent") and that have
+        arrived ("came").
         """
         return not any(report["busy"] for report in reports.values()) and all(
             reports[to]["came"].get(sender) == number
@@ -181,7 +186,7 @@ class Cluster:
         change = self.view.effect_of(move)
         if change is None:
             return False
-        # Record it before waiting for the nodes, and undo that if they refuse it.
+        # Record the move before waiting for the nodes, and undo that if they refuse the move.
         self.view.record(move)
         self.view.faults.record(change, move.fault)
         done = await self.apply(change, move.actor, move.action)
@@ -190,11 +195,11 @@ class Cluster:
         return done
 
     def has_request(self, node: str) -> bool:
-        """Return whether `relink` has anything to do for the node."""
+        """Return whether the node has a pending request to open or close a link."""
         return bool(self.requests[node])
 
     def would_fail(self, node: str) -> bool:
-        """Return whether serving the node's first request now would call `open_failed`."""
+        """Return whether the node's first request would fail to open a link if served now."""
         return bool(self.first_request(node)[0].failed_opens)
 
     def first_request(self, node: str) -> tuple[Change, Queue]:
@@ -203,8 +208,9 @@ class Cluster:
         return serve(node, self.requests[node], view.links[node], view.unreachable_from(node))
 
     async def relink(self, node: str) -> bool:
-        """Serve a node's first request, and return False if it has to wait."""
-        await self.nodes[node].request("hold")  # its queue and its links are now up to date
+        """Serve a node's first request to open or close a link. Return False if it has to wait."""
+        # After the reply, its requests and links are current.
+        await self.nodes[node].request("hold")
         change, rest = self.first_request(node)
         if is_enabled := not self.view.must_wait(change):
             self.requests[node] = rest
@@ -213,10 +219,10 @@ class Cluster:
         return is_enabled
 
     async def apply(self, effect: Any, actor: str, action: str) -> bool:
-        """Apply a move's effect to the nodes; return whether all accepted it.
+        """Apply a move's effect to the nodes, and return whether all of them accepted it.
 
-        `actor` is the node that logs the move, under the name `action`. ACT stands for an
-        application action of that node.
+        `actor` is the node that logs the move, under the name `action`. The effect `ACT` makes that
+        node perform an action of its application.
         """
         if effect is ACT:
             return bool(await self.nodes[actor].request("act"))
@@ -225,7 +231,7 @@ class Cluster:
         if isinstance(effect, Partition | Heal):
             await self.update_partitions()
             return True
-        self.view.down ^= {actor}  # what is left is a crash or a restart
+        self.view.down ^= {actor}  # any other effect is a crash or a restart
         is_done = await self.send_parts({actor: effect}, actor, action)
         if actor in self.view.down:
             self.requests[actor] = ()
@@ -237,18 +243,19 @@ class Cluster:
         await self.broadcast("go", self.nodes)
 
     def split(self, change: Change) -> dict[str, Change]:
-        """Return, by node, the share of a change that calls its handlers, if there is any.
+        """Return each node's part of `change`, omitting the nodes that have nothing to handle.
 
-        A pair (node, peer) in `change.falls` is skipped if the node no longer has that link.
+        `change.falls` lists the links that go down, as (node, peer). A pair is skipped if the node
+        no longer has that link.
         """
         falls = [pair for pair in change.falls if pair[1] in self.view.links[pair[0]]]
         parts = {name: local_change(change, falls, name) for name in self.nodes}
         return {name: part for name, part in parts.items() if part != Change()}
 
     async def send_parts(self, parts: Mapping[str, Any], actor: str, action: str) -> bool:
-        """Make the nodes apply their parts and resume; return whether all accepted them.
+        """Send each node its part of a move and resume it. Return whether all nodes accepted.
 
-        `parts` holds each node's share of one move. Only `actor` is told the move's name, `action`.
+        Only the node `actor` is told the move's name, `action`.
         """
         done = await asyncio.gather(
             *(
@@ -265,9 +272,10 @@ class Cluster:
         return self.rng.uniform(0, DETECTION_DELAY if longest is None else longest)
 
     async def apply_change(self, change: Change, actor: str, action: str) -> bool:
-        """Close and open the links of a change, then run its handlers; return if all accepted.
+        """Close and open the links of a change, and then run the nodes' handlers for it.
 
-        `actor` is the node that logs the move, under the name `action`.
+        Return whether all nodes accepted the change. `actor` is the node that logs the move, under
+        the name `action`.
         """
         parts = self.split(change)
         only_injects = change == Change(tells=change.tells)

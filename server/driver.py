@@ -1,8 +1,11 @@
-"""Drive a run: decide at random which moves and faults happen, and when.
+"""Direct a test run of real node processes, by choosing its faults and moves at random.
 
-The nodes exchange their messages directly, so the operating system picks the interleaving. The
-driver plays only the environment. It cannot see the nodes' states, so it polls their reports to
-learn when the network is quiescent. The run ends when, in addition, no move is left.
+A *move* is an action of the environment, such as breaking a link. The driver plays only the
+environment. The nodes exchange their messages directly, so the operating system picks the
+interleaving. The driver cannot see the nodes' states, so it polls their reports to learn when the
+network is quiescent. The run ends when the network is quiescent and no move is left.
+
+A model that declares a `latency` is *timed*: its messages and timers have deadlines.
 """
 
 from __future__ import annotations
@@ -23,8 +26,8 @@ from .cluster import Cluster
 from .peers_file import Address
 from .tcp_cluster import TcpCluster
 
-RESPONSE_TIMEOUT = 5  # seconds, as are the following
-MOVE_INTERVAL = 0.005  # the default without `latency`
+RESPONSE_TIMEOUT = 5  # in seconds, like all the constants below
+MOVE_INTERVAL = 0.005  # the default longest pause between moves, in an untimed model
 MIN_POLL_INTERVAL = 0.001
 MAX_POLL_INTERVAL = 0.02
 FAILED_DIAL_INTERVAL = 0.02  # so that a node that redials at once does not flood its log
@@ -35,7 +38,7 @@ class RunTiming:
     """The delays, in seconds, and the injected faults of a run."""
 
     move_interval: float | None = None  # the maximum pause between moves; None: automatic
-    detection_delay: float | None = None  # the maximum time to detect a disconnect; likewise
+    detection_delay: float | None = None  # the longest time to detect a disconnect; None: default
     loss: float = 0.0  # the probability of losing a message
     delay: float = 0.0  # added to every message's latency
     time_limit: float = 30.0
@@ -96,7 +99,8 @@ class Driver:
         view = cluster.view
         await cluster.dial((u, v) for u in view.links for v in view.links[u] & cluster.nodes.keys())
         splits = [move for move in self.moves if isinstance(view.effect_of(move), Partition)]
-        if splits and self.rng.random() < 0.3:  # a later one would miss the first messages
+        # Sometimes start partitioned, since a later partition would miss the first messages.
+        if splits and self.rng.random() < 0.3:
             await self.apply_random(splits)
         await cluster.broadcast("go", cluster.nodes)
         is_quiescent = await self.apply_moves(start + timing.time_limit)
@@ -104,7 +108,8 @@ class Driver:
         reports = (await cluster.broadcast("report", cluster.nodes)).values()
         steps = sum(report["steps"] for report in reports)
         lost = sum(report["lost"] for report in reports)
-        # Nodes stop at slightly different times, so `end` would claim that one missed a deadline.
+        # If a timed run was cut off, do not mark its logs as complete. The nodes stop at slightly
+        # different times, so one of them would seem to have missed a deadline.
         is_complete = is_quiescent or not self.latency
         logs = await cluster.broadcast("end", cluster.nodes, is_complete=is_complete)
         moves = [move.label for move in view.history]
@@ -118,10 +123,10 @@ class Driver:
         )
 
     async def apply_moves(self, deadline: float) -> bool:
-        """Apply enabled moves at random; return whether the run ended before the deadline.
+        """Apply enabled moves at random, and serve the nodes' requests to open or close links.
 
-        It also serves the nodes' link requests. While nothing happens, polling backs off
-        exponentially. Returns False if a handler raised.
+        Return True if the run ends before `deadline` and no handler has raised. While nothing
+        happens, polling backs off exponentially.
         """
         loop = asyncio.get_running_loop()
         cluster = self.cluster
@@ -144,16 +149,17 @@ class Driver:
         return False
 
     async def serve_requests(self) -> bool:
-        """Serve at most one link request of each node, and return whether any was served.
+        """Serve at most one request per node to open or close links. Return whether any was served.
 
-        A request asks to open or close links. Without declared latency, each is skipped a quarter
-        of the time. A node's dials that would fail are `FAILED_DIAL_INTERVAL` apart.
+        In an untimed model, each request is put off with probability 1/4. A node's dials that would
+        fail are served at least `FAILED_DIAL_INTERVAL` apart.
         """
         cluster = self.cluster
         now = asyncio.get_running_loop().time()
         has_served = False
         for name in cluster.nodes:
-            # A move may overtake a request, as in the model. In timed mode it has a deadline.
+            # Putting a request off lets a move overtake it, as the model allows. In a timed model,
+            # requests have deadlines and cannot be put off.
             if not cluster.has_request(name) or (not self.latency and self.rng.random() >= 0.75):
                 continue
             if cluster.would_fail(name):
@@ -191,15 +197,16 @@ class Driver:
         return [] if has_deferred_messages else enabled
 
     async def next_move_time(self, deadline: float) -> float:
-        """Return when the next move is due, unless the network becomes quiescent before.
+        """Return the time of the next move. It may come earlier if the network becomes quiescent.
 
-        In timed mode, pauses are on the scale of the timers, or every fault would precede the first
-        timeout. They shrink so that all fit in the first third of the time limit.
+        In a timed model, the pauses between moves are about as long as the nodes' timers, or every
+        fault would precede the first timeout. The pauses shrink so that all moves fit in the first
+        third of the time limit.
         """
         now = asyncio.get_running_loop().time()
         longest = self.timing.move_interval
-        # `latency` is (min, max) in timed mode, else None. Even then, a quarter of the moves come
-        # at once.
+        # In an untimed model (`latency` is None), the move is due at once. In a timed model, a
+        # quarter of the moves are due at once.
         if not self.latency or self.rng.random() < 0.25:
             return now
         if longest is None:
@@ -210,12 +217,14 @@ class Driver:
         return now + self.rng.uniform(0, longest)
 
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
-        """Apply a random move, perhaps with concurrent injections; return whether any happened.
+        """Apply a random move, perhaps with concurrent injections. Return whether any happened.
 
-        An injection only hands a node a message or an application action. If the chosen move is
-        one, each other node gets one of its own with probability 1/2.
+        An *injection* is a move that only hands a node a message or an application action. If the
+        chosen move is an injection, each other node that has an enabled injection gets it too, with
+        probability 1/2.
         """
-        groups: dict[object, list[RuntimeMove]] = {}  # a budget counts once, whatever its size
+        # The faults of one budget form one group, so that more such faults are not likelier.
+        groups: dict[object, list[RuntimeMove]] = {}
         for move in options:
             groups.setdefault(move.fault or id(move), []).append(move)
         first = self.rng.choice(self.rng.choice([*groups.values()]))
@@ -224,7 +233,8 @@ class Driver:
             for move in options
             if move.actor != first.actor and self.is_injection(move)
         }
-        # A concurrent `Inject` would release a node that is held for a change of its links.
+        # Add injections only to an injection. Otherwise they would resume a node that is paused for
+        # a change of its links.
         others = [
             move
             for move in injections.values()

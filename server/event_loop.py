@@ -1,9 +1,12 @@
-"""Feed queued messages and expired timers to a node's handlers, and log each step.
+"""Run a node's handlers in a real process, on incoming messages and timers, and log each step.
 
-A log must be an execution of the model, so each handler call is one atomic step, as it is there.
-Sockets and timers only record what has arrived or expired, and then wake `process_inboxes`. That
-takes one event from each link in turn. A deferred message stays in its inbox and is tried again in
-the next round. While the driver applies a move, the node is paused and its input accumulates.
+The log must be an execution of the model, so each handler call is one atomic step, as in the model.
+Sockets and timers only record what has arrived or expired, and then wake `process_inboxes`, which
+takes one event from each link in turn. A handler may *defer* a message, which then stays in its
+inbox and is tried again in the next round.
+
+In a test run, a separate process, the *driver*, injects faults and changes links. Meanwhile the
+node is paused, and its input accumulates. *Timed mode* means that the model declares a `latency`.
 """
 
 from __future__ import annotations
@@ -49,9 +52,10 @@ def control_codec(layout: NodeLayout) -> MessageCodec:
 
 
 def line_codec(config: NodeConfig) -> LineCodec:
-    """Return the codec for messages.
+    """Return the codec for messages between nodes.
 
-    It refuses an event that the scenario lacks, which a broker could queue and fail on later.
+    For a scenario, it refuses any event that the scenario does not declare. A broker could
+    otherwise queue such an event and fail on it later.
     """
     if not isinstance(config.layout, ScenarioLayout):
         return LineCodec(config.codec.encode, config.codec.decode, identity)
@@ -59,7 +63,7 @@ def line_codec(config: NodeConfig) -> LineCodec:
 
     def decode(data: Any) -> Any:
         message = config.codec.decode(data)
-        while "message" in data:  # a frame
+        while "message" in data:  # unwrap a frame
             data = data["message"]
         if "event" in data and data["event"] not in events:
             raise ValueError(
@@ -72,11 +76,11 @@ def line_codec(config: NodeConfig) -> LineCodec:
 
 
 class Timers:
-    """Schedules timers by name. An expired one stays *due* until the node has handled it.
+    """A node's timers, by name. An expired timer stays *due* until the node has handled it.
 
-    A timer that was deferred or had no effect is *idle* until the node's next step. Idle timers do
-    not keep a run going. They restart only with `repeats_idle`, which is for nodes that may read a
-    real clock.
+    A timer whose timeout was deferred or had no effect is *idle* until the node's next step. Idle
+    timers do not keep a run going. They restart only with `repeats_idle`, which is for nodes that
+    may read a real clock.
     """
 
     def __init__(self, on_due: Callable[[], object], rng: Random, repeats_idle: bool) -> None:
@@ -85,7 +89,7 @@ class Timers:
         self.rng = rng
         self.repeats_idle = repeats_idle
         self.running: dict[str, TimerHandle] = {}
-        self.due: dict[str, float] = {}  # their deadlines
+        self.due: dict[str, float] = {}  # the deadline of each expired timer
         self.idle: set[str] = set()
         self.longest = 0.0  # the longest duration so far
 
@@ -95,13 +99,13 @@ class Timers:
         return not self.idle.issuperset(self.running)
 
     def next_due(self) -> str | None:
-        """Return the timer with the earliest deadline that is not idle, if it is due."""
+        """Of the timers that are not idle, return the earliest if it has expired, or else None."""
         names = self.running.keys() - self.idle
         first = min(names, key=lambda name: self.running[name].when(), default=None)
         return first if first in self.due else None
 
     def cancel(self, *names: str) -> None:
-        """Stop these timers; the next `update` restarts those that are still listed."""
+        """Stop these timers. The next `update` restarts any that the node still wants."""
         for name in self.running.keys() & names:
             self.running.pop(name).cancel()
             self.due.pop(name, None)
@@ -149,7 +153,7 @@ class NodeLoop(ABC):
         self.control_codec = control_codec(config.layout)
         self.driver: Connection | None = None  # to the process that directs test runs, if any
         self.journal: Journal | None = None
-        self.collects_log = True  # in `log`, for a driver
+        self.collects_log = True  # whether to keep the lines in `self.log`, for a driver
         self.max_queued = MAX_QUEUED_MESSAGES  # per link and direction
         self.last_warning = ""
         self.latency = latency_range(config.layout)  # (min, max) in seconds; None if not timed
@@ -173,8 +177,8 @@ class NodeLoop(ABC):
         self.steps = 0
         self.lost = 0
         self.delay = delay + (self.latency[0] if self.latency else 0)
-        self.links: dict[str, Link] = {}  # by peer, the one that sends use
-        self.closed_peers = set[str]()  # those whose link this node closed on purpose
+        self.links: dict[str, Link] = {}  # by peer: the link on which to send
+        self.closed_peers = set[str]()  # the peers whose link this node closed on purpose
         self.blocked = set[str]()  # the peers whose messages a partition stops
         self.timers = Timers(self.wake, self.rng, repeats_idle=self.node.is_live)
         self.undelivered = deque[tuple[str, Any]]()  # (receiver, message) to hand back to the node
@@ -219,10 +223,11 @@ class NodeLoop(ABC):
     # ---- Handlers --------------------------------------------------------------------------------
 
     def catching(self, action: Callable[..., Any], *arguments: Any) -> Any:
-        """Run code that calls handlers. Once one has raised, the node does nothing in this run.
+        """Return `action(*arguments)`, which calls handlers. Report an exception and return None.
 
-        First, unless paused, it sends the initial state's messages and starts the node, if that is
-        still to do. Returns the result of `action`, or None after an exception.
+        In a run with a driver, `action` is skipped once a handler has raised. Before `action`, a
+        node that is not paused sends the initial state's messages and starts up, if it has not yet
+        done so.
         """
         try:
             while self.initial_sends and not self.is_paused:
@@ -235,20 +240,21 @@ class NodeLoop(ABC):
             return None
 
     def schedule(self, seconds: float, *call: Any) -> asyncio.TimerHandle:
-        """Schedule a call through `catching`."""
+        """Make a call after `seconds`, with `catching` to report its exceptions."""
         return asyncio.get_running_loop().call_later(seconds, self.catching, *call)
 
     def wake(self) -> None:
         self.catching(self.process_inboxes)
 
     def apply(self, effects: StepOutput | None, since: float | None = None) -> bool:
-        """Send and log a handler's effects. Return False if there was no step.
+        """Send and log a handler's effects. Return False if `effects` is None, meaning no step.
 
-        In timed mode, the timers that it starts count from `since`, by default from now.
+        In timed mode, the timers that the handler starts count from `since`, by default from now.
         """
         if effects is None:
             return False
-        if effects.line is not None:  # first, so that no peer sees the effect of an unlogged step
+        # Log first, so that no peer sees the effect of an unlogged step.
+        if effects.line is not None:
             self.record(effects.line)
         for to, messages in effects.sends.items():
             for message, number in zip_longest(messages, effects.connections.get(to, ())):
@@ -280,7 +286,7 @@ class NodeLoop(ABC):
     def send(self, to: str, message: Any, connection: int | None = None) -> None:
         """Send a message. One addressed to this node goes straight to its inbox."""
         self.reset_peer_timer(to)
-        # A loss that the sender must learn of is drawn here; a silent one, in `deliver_next`.
+        # If senders learn of their losses, draw the loss here. `deliver_next` draws silent losses.
         if self.layout.policy.reports_losses and self.draws_loss(self.name, to):
             self.lost += 1
             self.undelivered.append((to, message))
@@ -334,12 +340,11 @@ class NodeLoop(ABC):
             self.notify_driver(has_actions=has_actions)
 
     def deliver_next(self, link: Link) -> bool:
-        """Deliver one message of a link; return whether one was consumed.
-
-        On an unordered channel, messages behind a deferred one are tried too.
+        """Deliver one message from a link's inbox, and return whether a message was consumed.
 
         A message is also consumed, without a handler call, if a partition blocks its sender or it
-        is lost at random. The first `stale_count` messages were sent before a graceful close.
+        is lost at random. On an unordered channel, messages behind a deferred one are tried too.
+        The link's first `stale_count` messages were sent before a graceful close.
         """
         # A link that is down delivers nothing, even before the node has detected that.
         if not link.inbox or not link.up:
@@ -364,9 +369,10 @@ class NodeLoop(ABC):
         return False
 
     def receive(self, link: Link, message: Any) -> bool:
-        """Call `receive`, and return False if it defers the message.
+        """Pass a message to the node's `receive` handler. Return False if the handler defers it.
 
-        Without a driver, a message on which it raises is discarded, or it would block the node.
+        If the handler raises and there is no driver, the message is discarded, since it would
+        otherwise block the node.
         """
         try:
             return self.apply(
@@ -397,24 +403,26 @@ class NodeLoop(ABC):
         self.timers.update(ranges, since)
 
     def reset_peer_timer(self, other: str) -> None:
-        """Cancel the timer named after the peer `other`, on traffic to or from it.
+        """Cancel the node's timer whose name is that of the peer `other`, if there is one.
 
-        `update_timers` restarts it. In timed mode, which declares a `latency`, timers are left
-        alone.
+        This is called on each message to or from that peer, and `update_timers` then restarts the
+        timer. In timed mode, timers are left alone.
         """
         if other in self.timers.running and other != self.name and not self.latency:
             self.timers.cancel(other)
 
     def fire_timer(self, name: str) -> None:
-        """Call `timeout`. In timed mode, a deferred timer stays due.
+        """Call the node's `timeout` handler for the expired timer `name`.
 
-        Periods then do not drift either, unless the node reads a clock.
+        In timed mode, a deferred timer stays due, and new timers count from this timer's deadline.
+        So periods do not drift, unless the node reads a clock.
         """
         deadline = self.timers.due[name]
         effects = self.node.fire_timer(self.rng.choice, name)
         if effects is not None or not self.latency:
             self.timers.cancel(name)
-        # Counted from the deadline, a timer of 5 s could fire when the node's clock shows 4.999.
+        # If the node reads a clock, count from now. Counted from the deadline, a timer of 5 s could
+        # fire after only 4.999 s by that clock.
         since = deadline if self.latency and not self.node.has_read_clock else None
         # Without a step, the timer is set aside as idle until the node's next step.
         if not self.apply(effects, since):
@@ -427,7 +435,7 @@ class NodeLoop(ABC):
             self.driver.send_line(json_line(fields))
 
     def warn(self, text: str, key: str = "x-warning") -> None:
-        """Report a problem on standard error and as a comment in the log, unless it repeats."""
+        """Report a problem on standard error and in the log, unless it repeats the last warning."""
         text = printable(text[: 2 * MAX_REASON_LENGTH])
         if text != self.last_warning:
             self.last_warning = text
@@ -437,7 +445,7 @@ class NodeLoop(ABC):
     def report_overflow(self, link: Link) -> None:
         """Count a dropped message, and report the first, tenth, hundredth and so on."""
         link.dropped += 1
-        # The count is a power of ten. Under a driver, any overflow fails the run.
+        # Report only if the count is a power of ten. Under a driver, any overflow fails the run.
         if str(link.dropped).rstrip("0") == "1":
             text = f"queue overflow: more than {self.max_queued:,} messages wait for {link.peer}"
             if self.driver is None:
@@ -455,7 +463,7 @@ class NodeLoop(ABC):
             self.report_failure(error)
 
     def report_exception(self, text: str) -> None:
-        """Log a handler's exception. It ends a driven run; a standalone node keeps serving."""
+        """Log a handler's exception. With a driver, the run ends. Without one, the node goes on."""
         if (line := self.node.take_readings()) is not None:
             self.record(line)
         self.record({RAISED: text})

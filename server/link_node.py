@@ -1,4 +1,8 @@
-"""A node on the default transport: one acknowledged link per peer, which outlasts a crash."""
+"""Run a model's node as a real process, with the default kind of link.
+
+Each peer has one acknowledged link, which outlasts a crash. In a test run, a *driver* process
+breaks links by calling the `on_*` methods.
+"""
 
 from __future__ import annotations
 
@@ -53,14 +57,14 @@ class LinkNode(SocketNode):
         """Handle the driver's notice that the link to the peer `of` has gone down.
 
         The peer has consumed the first `taken` messages. The node detects the disconnect in `after`
-        seconds; None means that the move itself tells it.
+        seconds. If `after` is None, the command that applies the change tells the node instead.
         """
         self.link(of).on_ack(taken)
         if after is not None:
             self.schedule(after, self.detect_disconnect, of, self.link(of))
 
     def on_parts(self, of: str, sent: int) -> None:
-        """Mark the first `sent` messages from the peer `of` as sent before the two parted."""
+        """Mark the first `sent` messages from the peer `of` as sent before a graceful close."""
         self.link(of).stale_count = sent
 
     def on_report(self) -> dict[str, Any]:

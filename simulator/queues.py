@@ -1,7 +1,7 @@
-"""The queues whose messages get their arrival time when they are sent.
+"""Find the queues of messages in flight, for the simulator to give them arrival times.
 
-A queue is a FIFO channel, one direction of a TCP connection or, in timed mode, the copies of one
-message on an unordered channel.
+A queue is a FIFO channel, or one direction of a TCP connection. In a model with a clock, the copies
+of one message on an unordered channel also form a queue. A *slot* is one position of the state.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from roamcheck.nodes.values.identity import distinct, identity, is_same
 
 class QueueKey(NamedTuple):
     channel: Slot
-    connection: int | None = None  # over TCP, the receiver's number for it
-    message: str | None = None  # its identity, on an unordered channel
+    connection: int | None = None  # over TCP, the receiver's number for the connection
+    message: str | None = None  # the message's identity, on an unordered channel
 
     @property
     def is_provisional(self) -> bool:
@@ -28,7 +28,7 @@ class QueueKey(NamedTuple):
 
 
 class Queues:
-    """Finds the queues in a model's states."""
+    """An index of the slots that hold messages in flight, for finding the queues of a state."""
 
     def __init__(self, model: Model, layout: NodeLayout) -> None:
         """Find the slots of the state that hold messages in flight."""
@@ -41,7 +41,8 @@ class Queues:
             for name, slot in layout.slot.items()
             if has_tag(name, "ended") and name[1:] in layout.slot
         }
-        # Over TCP: the channel and the lane, by the slot of a live connection's messages.
+        # Over TCP, each live connection of a channel has its own slot of messages, called a lane.
+        # This maps each such slot to its channel and lane number.
         self.lanes = {
             layout.slot[name]: (channel, lane)
             for channel in layout.channels
@@ -67,9 +68,10 @@ class Queues:
         return lengths
 
     def key(self, slot: Slot, state: tuple[Any, ...]) -> QueueKey:
-        """Return the queue in a FIFO slot that is not empty.
+        """Return the key of the queue in a FIFO slot that is not empty.
 
-        A connection keeps its key when it ends, or moves to another lane because an older one has.
+        A TCP connection keeps its key when it ends. It also keeps the key when its messages move to
+        another slot because an older connection has ended.
         """
         if slot not in self.lanes:
             return self.fifo[slot]

@@ -62,7 +62,10 @@ class Timing:
             raise UsageError(f"Timing: {name} must be {expected}, got {value!r}")
 
     def within(self, declared: Span | None) -> Timing:
-        """Return the timing with its latency set. Raises UsageError if that leaves `declared`."""
+        """Return a copy whose `latency` is set, by default to the model's range `declared`.
+
+        Raises UsageError if the latency does not lie within `declared`.
+        """
         low, high = latency = self.latency or declared or DEFAULT_LATENCY
         if declared and (round(low, DIGITS) < declared[0] or round(high, DIGITS) > declared[1]):
             raise UsageError(

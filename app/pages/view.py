@@ -1,4 +1,7 @@
-"""The protocol-independent data that a trace page shows."""
+"""Define the data from which the HTML page of a trace is drawn, for any protocol.
+
+The page has a sequence chart, with rows for the steps and arrows for the messages.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,12 @@ Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in
 
 @dataclass(frozen=True, slots=True)
 class Excerpt:
-    """A line of the user's code that has acted in a step, with those around it."""
+    """A line of the user's code that had an effect in a step, with the lines around it."""
 
     place: str  # "gateway.py:15"
-    effects: tuple[str, ...]  # what it has done
+    effects: tuple[str, ...]  # descriptions of what the line has done
     number: int
-    first: int  # the number of the first of `lines`
+    first: int  # the line number of `lines[0]`
     lines: tuple[str, ...]
 
 
@@ -36,11 +39,13 @@ class Row:
     link: tuple[str, str] | None = None  # the link that the step takes down or brings up
     changes: tuple[str, ...] = ()
     code_keys: tuple[str, ...] = ()  # the executed pseudocode lines, as keys of `TraceView.code`
-    code_summary: str = ""  # their line numbers
-    badge: str = ""  # on the actor's lifeline, or centred without one; by default from `brief`
+    code_summary: str = ""  # the numbers of the executed pseudocode lines
+    # A short label on the actor's lifeline, or centred if there is no actor. By default, the label
+    # is derived from `brief`.
+    badge: str = ""
     is_link_up: bool = False
     link_label: str = ""  # by default "link up" or "link down"
-    steps: int = 1  # consecutive ticks share a row
+    steps: int = 1  # the number of steps; consecutive clock ticks share a row
     time: str = ""  # elapsed after the step, in timed mode
     is_tick: bool = False
     sources: tuple[Excerpt, ...] = ()
@@ -51,19 +56,19 @@ INITIAL_ROW = Row("Initial state", "Initial state", steps=0)
 
 @dataclass(frozen=True, slots=True)
 class Arrow:
-    """A message with its labels."""
+    """A message in the sequence chart, with the texts that label its arrow."""
 
     message: TrackedMessage
     labels: tuple[str, ...]  # alternatives for the chart, longest first
     full: str
     fields: Table
-    is_highlighted: bool = False  # it carries the subject of the violation
+    is_highlighted: bool = False  # the message carries the event that the violation concerns
     original: int | None = None  # in a folded chart, its index among all arrows
 
 
 @dataclass(frozen=True, slots=True)
 class Passage:
-    """Some rows, and a sentence about them."""
+    """A group of rows of the chart, and a sentence that describes them."""
 
     rows: Sequence[int]
     text: str
@@ -79,19 +84,21 @@ class Topology:
     # broker → subscriber → next hops
     hops: Mapping[str, Mapping[str, list[str]]] = field(default_factory=dict)
     crashed: tuple[str, ...] = ()
-    half_open: tuple[tuple[str, str], ...] = ()  # see `half_open_ends`
+    # Each (node, peer) whose link is down, although the node has not yet detected that.
+    half_open: tuple[tuple[str, str], ...] = ()
     blocked: tuple[tuple[str, str], ...] = ()  # the directions that a partition blocks
-    connections: tuple[ConnectionEnd, ...] = ()  # over tcp, numbered by the trace's names
+    connections: tuple[ConnectionEnd, ...] = ()  # TCP connections, numbered as in the trace
     next_hops: Mapping[str, list[str]] | None = None  # by node, if a property is `acyclic`
-    cycle: Sequence[str] = ()  # among those, such as (a, b, a)
-    destination: str | None = None  # of those, if the property takes one
+    cycle: Sequence[str] = ()  # a loop in `next_hops`, such as (a, b, a)
+    destination: str | None = None  # where `next_hops` lead, if the property names a destination
 
 
 @dataclass(frozen=True, slots=True)
 class TraceView:
-    """A trace prepared for drawing. Index 0 of rows, topologies and tables is the initial state.
+    """A trace prepared for drawing.
 
-    Positions, also those in the arrows' messages, count rows rather than steps.
+    Index 0 of `rows`, `topologies` and `tables` is the initial state. A row may stand for several
+    steps. All positions, including those in the arrows' messages, count rows and not steps.
     """
 
     title: str  # child-above-parent · mft-pubsub · delivered
@@ -108,7 +115,9 @@ class TraceView:
     tables: tuple[Mapping[str, Table], ...]  # by node
     is_failure: bool = False
     loop: int | None = None  # the steps after this one repeat
-    marked_row: int | None = None  # of the first clue, or else of the critical step
+    # The row to highlight: the first step that a clue cites, or else the step after which the
+    # violation is unavoidable.
+    marked_row: int | None = None
     clues: tuple[Clue, ...] = ()
     missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets
     subject: str = ""  # the event that the violation concerns
@@ -141,9 +150,10 @@ def truncate(text: str, limit: int) -> str:
 
 
 def folded_view(view: TraceView) -> TraceView:
-    """Return what the folded chart draws. A fold takes the place of its last row.
+    """Return a copy of `view` in which each fold (a run of skippable rows) is a single row.
 
-    A page has both charts, and shows one at a time. Its script always works on the whole trace.
+    That row takes the place of the fold's last row. A page has both the folded and the full chart,
+    and shows one at a time. The page's script always works on the full trace.
     """
     hidden = {row for fold in view.folds for row in fold.rows[:-1]}
     kept = [row for row in range(len(view.rows)) if row not in hidden]

@@ -1,6 +1,7 @@
-"""Hand-written transition systems, as the pytest fixture's deprecated `.model(...)` takes them.
+"""Support the pytest fixture's deprecated `.model(...)`, which checks a hand-written model.
 
-Their steps are functions `react(head, values)` that return an `Effect` or `Disabled`.
+Such a model has steps of an old form: functions `react(head, values)` that return an `Effect` or
+`Disabled`. This module adapts those steps to the current interface.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from roamcheck.nodes.errors import ModelError
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class ModelSystem(NetworkSystem):
-    """A system without nodes, whose transition system is given."""
+    """A checkable system that wraps a hand-written `Model`, and has no nodes."""
 
     model: Model
 
@@ -37,7 +38,7 @@ class ModelSystem(NetworkSystem):
 
 
 class GivenModel(NetworkBuilder):
-    """A builder that compiles nothing."""
+    """A model builder that supplies a ready-made `Model` instead of compiling a network."""
 
     def __init__(self, system: ModelSystem, model: Model) -> None:
         super().__init__(system)
@@ -76,14 +77,14 @@ def adapt_model(model: Model) -> Model:
 
 
 def adapt_step(model: Model, step: Step) -> Step:
-    """Wrap a step's `react` as an action. One that selects its footprint reads every slot.
+    """Return a copy of `step` whose old `react` function is wrapped as a current action.
 
-    The old interface returns an `Effect` from `react`; an action writes to its context instead. A
-    footprint is the set of slots that a step reads and writes. A `SelectedFootprint` depends on the
-    state, so it cannot be declared in advance.
+    `react` returns an `Effect`, whereas an action writes to its context. A step must declare its
+    footprint: the slots (parts of the state) that it reads and writes. A `SelectedFootprint`
+    depends on the state, so such a step is declared to read every slot.
     """
     footprint: object = step.footprint
-    step = replace(step, cost=None)  # only a hint in release 0.1
+    step = replace(step, cost=None)  # `cost` was only a hint in release 0.1
     if isinstance(footprint, SelectedFootprint):
         every_slot = Footprint(reads=tuple(range(len(model.layout.slots))))
         return replace(

@@ -1,4 +1,7 @@
-"""Put a test's question, answer it, and cache the results."""
+"""Run the check that a pytest test asks for, and cache its result for other tests.
+
+A *question* is an object that holds the kind of check and its options.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ WARNED = pytest.StashKey[set[str]]()
 
 
 def suite_defaults(config: pytest.Config) -> dict[str, Any]:
-    """Return the `--roamcheck-*` options that are given, and that are options of a question."""
+    """Return the given `--roamcheck-*` flags that are defaults for the fixture's keywords."""
     flags = {name: getattr(config.option, f"roamcheck_{name}", None) for name in FIXTURE.options()}
     return {
         name: value for name, value in flags.items() if value is not None and value is not False
@@ -39,7 +42,7 @@ def suite_defaults(config: pytest.Config) -> dict[str, Any]:
 
 
 def with_suite_accepts(config: pytest.Config, options: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return a test's options, whose `accept` adds to the suite's instead of replacing it."""
+    """Return a test's `options`, with the suite's accepted warnings added to its `accept`."""
     own = accepted_labels(options.get("accept"))
     accept = (*suite_defaults(config).get("accept", ()), *own) if own else None
     return {**options, "accept": accept}
@@ -54,7 +57,7 @@ def ask(config: pytest.Config, target: Target | None, options: Mapping[str, Any]
 
 
 def cached_result(config: pytest.Config, system: System, question: LocalQuestion) -> Result:
-    """Return the result, reusing it across the tests of a process if the sources are known."""
+    """Check `system` and return the result. A scenario's result is cached for later tests."""
     if (why := system.why_not_applicable()) is not None:
         raise UsageError(f"{system.name} does not apply to this protocol: {why}")
     results = config.stash.setdefault(RESULTS, {})
@@ -98,7 +101,7 @@ def warn_about_options(config: pytest.Config, question: LocalQuestion) -> None:
     for text in question.asked.warnings:
         warn(f"roamcheck: {text}", stacklevel=2)
     for name in question.asked.unused_defaults:
-        if name not in ("engine", "accept"):  # which are only for the tests that can use them
+        if name not in ("engine", "accept"):  # these two are meant to apply only where they can
             note_once(config, f"{suite_flag(name)} has no effect on {question.subject}")
 
 

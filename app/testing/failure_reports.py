@@ -1,4 +1,7 @@
-"""Complete pytest's report of an error that carries traces, as that of `assert_holds` does."""
+"""Add replay commands to pytest's report of a test that failed with a counterexample.
+
+An exception, such as the one that `assert_holds` raises, carries its traces in `roamcheck_traces`.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +24,14 @@ def add_traces(
         notes = getattr(error, "__notes__", [])
         for trace in error.roamcheck_traces:
             try:
-                # See `ScenarioNote`.
+                # Hypothesis may have noted a drawn scenario as TOML (a `ScenarioNote`). Add the
+                # options with which the scenario was checked.
                 notes[:] = [
                     note.as_checked(trace.system) if hasattr(note, "as_checked") else note
                     for note in notes
                 ]
                 texts.append(ModelAssertions._save_failure(item, trace))
-            except Exception as problem:  # which would otherwise end the whole run of pytest
+            except Exception as problem:  # uncaught, it would end the whole pytest session
                 texts.append(f"the trace was not saved: {problem}")
     if any(hasattr(error, "__notes__") for error in errors):
         # Hypothesis has noted the example, so the arguments and source of each frame add nothing.
@@ -37,7 +41,8 @@ def add_traces(
             report.longrepr = item.repr_failure(caught)
     shown: Any = report.longrepr
     if crash := getattr(shown, "reprcrash", None):
-        crash.message = crash.message.partition("\n")[0]  # in CI, the summary repeats all of it
+        # In CI, pytest's summary would repeat every line.
+        crash.message = crash.message.partition("\n")[0]
     if any(texts) and hasattr(shown, "addsection"):
         shown.addsection("roamcheck", "\n".join(filter(None, texts)))
     report.user_properties = [*item.user_properties]

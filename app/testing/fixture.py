@@ -1,4 +1,4 @@
-"""The `roamcheck` fixture and the `@pytest.mark.roamcheck` marker."""
+"""Implement the `roamcheck` fixture and marker, with which a pytest test checks a model."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Checker:
     """
 
     def __init__(self, owner: pytest.Item | pytest.Config) -> None:
-        """Serve one test or, given pytest's configuration, whichever test is running."""
+        """Bind to the test `owner`, or to whichever test is running if `owner` is a `Config`."""
         self._owner = owner
 
     @property
@@ -44,7 +44,8 @@ class Checker:
 
     def _expect_use(self, assertions: ModelAssertions | LogAssertions) -> None:
         if isinstance(self._owner, pytest.Config) and (running := self._owner.stash[RUNNING]):
-            # `assume` may end an example before its assertion, so one use for each line will do.
+            # Hypothesis's `assume` may end an example before its assertion. So under Hypothesis,
+            # one used model for each calling line is enough.
             key = current_line(running.item) if is_hypothesis_example() else assertions
             if key not in running.created or not running.created[key].is_used:
                 running.created[key] = assertions
@@ -52,17 +53,19 @@ class Checker:
     def __call__(self, scenario: Target | None = None, **options: Any) -> ModelAssertions:
         """Return the assertions for a network or scenario.
 
-        `brokers` in place of a model makes it a hunt, which also takes `subscribers`, `moves`,
-        `kinds` and `regressions`. With `pending` or `concurrent_moves`, every network of those
-        sizes is checked instead, as by `check`. With `nodes`, a model is hunted on graphs of those
-        sizes, and with `graph` on that topology. With `nodes` and either `moves` or
-        `concurrent_moves`, it is checked on every graph.
+        Some keywords select another kind of check:
+
+        * `brokers` in place of a model starts a hunt: random runs on random networks of brokers. It
+          also takes `subscribers`, `moves`, `kinds` and `regressions`. With `pending` or
+          `concurrent_moves`, every network of those sizes is checked instead, as by `check`.
+        * `nodes` hunts a model on random graphs of those sizes, and `graph` on one topology.
+        * `nodes` with `moves` or `concurrent_moves` checks a model on every graph of those sizes.
 
         Args:
-            scenario: The model, as `load` takes it. A file beside the test comes first.
-            **options: Those of `check`, `search` and `hunt`, such as `params` and `max_states`.
-                `engine="search"` samples runs. `engine="hunt"` hunts, also on a fixed network.
-                Loading and checking get `seconds` each.
+            scenario: The model, as `load` takes it. A file is first looked for beside the test.
+            **options: The keywords of `check`, `search` and `hunt`, such as `params` and
+                `max_states`. `engine="search"` samples runs. `engine="hunt"` hunts, also on a fixed
+                network. The time limit `seconds` applies to loading and to checking separately.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
         options = marker_options(self._item) | options

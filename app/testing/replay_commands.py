@@ -1,7 +1,8 @@
-"""The shell command that replays a test's counterexample.
+"""Build the shell command that replays the counterexample of a failed pytest test.
 
-`roamcheck replay` must load the model by itself. If only the test can build it, the command runs
-that test with the folder of its trace, which the assertion then replays before any search.
+The command is normally `roamcheck replay`, which must be able to load the model by itself. If only
+the test can build the model, the command instead reruns that test with the folder of the saved
+trace. The test's assertion then replays the trace before it searches.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ SPARE_FOLDER = pytest.StashKey[Path]()
 
 
 def spare_folder(config: pytest.Config) -> Path:
-    """Return where the traces of failures go without --roamcheck-traces. No run reads them back."""
+    """Return the folder for the traces of failed tests if --roamcheck-traces is not given.
+
+    Later test runs do not replay these traces by themselves.
+    """
     if SPARE_FOLDER not in config.stash:
         try:
             folder = config.cache.mkdir("roamcheck")
@@ -37,7 +41,10 @@ def spare_folder(config: pytest.Config) -> Path:
 
 
 def replay_command(item: pytest.Item, system: System, path: Path) -> str:
-    """Return it on one line, with absolute paths, since a test may have changed its directory."""
+    """Return a one-line shell command that replays the trace at `path`.
+
+    Its paths are absolute, since the test may have changed the working directory.
+    """
     options = system.trace_files.replay_options()
     if is_patched(item) or not is_loadable(system):
         return program_command(pytest_words(item, path))
@@ -56,7 +63,11 @@ def replay_command(item: pytest.Item, system: System, path: Path) -> str:
 
 
 def is_loadable(system: System) -> bool:
-    """Return whether a file or module defines the model, and a trace has all its parameters."""
+    """Return whether `roamcheck replay` can load the model without the test.
+
+    A file or module must define the model, and no parameter may be an object that a trace cannot
+    store.
+    """
     if isinstance(system, NetworkSystem):
         has_objects = any(text.startswith("<object ") for text in system.params.values())
         return system.file is not None and not has_objects
@@ -65,7 +76,7 @@ def is_loadable(system: System) -> bool:
 
 
 def is_patched(item: pytest.Item) -> bool:
-    """Return whether `monkeypatch` has changed more than the directory."""
+    """Return whether the test's `monkeypatch` changed anything but the working directory."""
     patches = getattr(item, "funcargs", {}).get("monkeypatch")
     return any(getattr(patches, name, None) for name in ("_setattr", "_setitem", "_savesyspath"))
 
@@ -73,19 +84,23 @@ def is_patched(item: pytest.Item) -> bool:
 def pytest_words(item: pytest.Item, path: Path) -> list[str]:
     config = item.config
     _, separator, name = item.nodeid.partition("::")
-    # `-s` lets a breakpoint prompt. Without `=`, pytest would take the folder for one of tests.
+    # `-s` lets a breakpoint prompt. Without `=`, pytest would take the trace folder for a test
+    # path.
     words = [f"{item.path}{separator}{name}", "-s", f"--roamcheck-traces={path.parent}"]
-    if config.inipath is None:  # the trace is named after the test's path from there
+    if config.inipath is None:  # a trace's name has the test's path relative to rootdir
         words.append(f"--rootdir={config.rootpath}")
     for option, value in suite_defaults(config).items():
         words.append(suite_flag(option) if value is True else f"{suite_flag(option)}={value}")
-    # `python -m` has also made the modules of the working directory importable.
+    # Keep `python -m pytest` if it was used, since it makes the working directory importable.
     is_module = Path(sys.argv[0]).name == "__main__.py"
     return [*([sys.executable, "-m", "pytest"] if is_module else program("pytest")), *words]
 
 
 def program(name: str) -> list[str]:
-    """Return the words that start a program of this environment, which may not be activated."""
+    """Return the command that starts the program `name` in this Python environment.
+
+    It uses `python -m` if the environment's program is not first on the PATH.
+    """
     found = shutil.which(name)
     is_own = found is not None and Path(found).parent == Path(sys.executable).parent
     return [name] if is_own else [sys.executable, "-m", name]

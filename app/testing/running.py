@@ -1,4 +1,7 @@
-"""The running test, which the session-scoped `roamcheck` fixture serves."""
+"""Keep track of the pytest test that is running now.
+
+The `roamcheck` fixture is shared by the whole session, so it looks up its current test here.
+"""
 
 from typing import NamedTuple, Protocol
 
@@ -11,7 +14,7 @@ class Assertions(Protocol):
 
 class RunningTest(NamedTuple):
     item: pytest.Item
-    # What the test obtained from the fixture. It fails if it leaves any of these unused.
+    # The assertion objects that the test got from the fixture. The test fails if one stays unused.
     created: dict[object, Assertions]
 
 

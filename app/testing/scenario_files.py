@@ -1,4 +1,8 @@
-"""Collect scenario files as tests: one per property, protocol and set of readings."""
+"""Collect scenario files (TOML descriptions of a network and its moves) as pytest tests.
+
+There is one test for each property, protocol and set of *readings*, which are interpretations of
+ambiguous passages in the protocols' papers.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ from .assertions import ModelAssertions, fail
 
 class ScenarioFile(pytest.File):
     def collect(self) -> Iterator[pytest.Item]:
-        """Yield the tests of each `expect` entry. Without any, required properties must hold."""
+        """Yield the tests of each `expect` entry, or else one test for each required property."""
         try:
             scenario = load_scenario(str(self.path))
             for expectation in scenario.expect or (Expectation(),):
@@ -85,7 +89,10 @@ class ScenarioItem(pytest.Item):
             self.add_marker(pytest.mark.xdist_group(str(self.path)))
 
     def runtest(self) -> None:
-        """Assert the expected verdict. A failure says so if the ideal world would meet it."""
+        """Assert the expected verdict.
+
+        If the verdict would be as expected with `world = "ideal"`, the failure message says so.
+        """
         assertions = ModelAssertions(self, self.load, {})
         expected = self.expected
         try:

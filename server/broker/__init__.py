@@ -1,7 +1,8 @@
-"""Brokers and a client that carry real events with the checked protocol, mft-pubsub-r.
+"""A publish/subscribe service for real applications: brokers, and a client for them.
 
-`router.py` calls the protocol's handlers, and `link.py` its acknowledged-link layer. The handlers
-treat event and filter names as opaque, so `content.py` uses each one's JSON text as its name.
+The brokers run mft-pubsub-r, the repaired protocol that roamcheck checks. `router.py` calls the
+protocol's handlers, and `link.py` calls its layer of acknowledgements. The handlers never look
+inside the name of an event or filter, so `content.py` uses the whole JSON text as the name.
 """
 
 from .client import BrokerError, Client, EventsLost

@@ -1,4 +1,8 @@
-"""A bounded queue of one subscriber's events, which counts what it drops."""
+"""Queue one subscriber's events within a bounded amount of memory.
+
+On overflow the oldest events are dropped. The subscriber then gets a *loss report*: a special event
+whose payload is their number.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,9 @@ class Backlog:
         return bool(self.events or self.dropped)
 
     def append(self, event: EventId) -> None:
-        """Add an event, and drop the oldest while the queue exceeds its limits.
+        """Add an event, and drop the oldest events while the queue exceeds its limits.
 
-        Dropping a loss report adds its count, the payload, to `dropped`.
+        A dropped loss report counts as all the events that it reported.
         """
         self.events.append(event)
         self.size += len(event)

@@ -1,4 +1,8 @@
-"""An asyncio client with PF12's interface: publish, subscribe, unsubscribe, migrate and resume."""
+"""The asyncio client with which an application publishes and subscribes at our brokers.
+
+Its operations are those of the paper PF12. To learn whether the brokers have its filters, it sends
+them a *probe*, and awaits their combined reply, the *echo*.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ from .session import ClientSession
 
 LOGGER = logging.getLogger(__name__)
 PROBE_SECONDS = 0.02
-GRACE_SECONDS = 1.0  # after an exception, how long closing waits for a lost connection
+GRACE_SECONDS = 1.0  # after an exception, how long closing waits for a reconnection
 
 
 class BrokerError(RoamcheckError, ConnectionError):
@@ -115,7 +119,10 @@ class Client:
         await self._synchronize()
 
     async def unsubscribe(self, content_filter: Mapping[str, Any]) -> None:
-        """Remove a filter, and wait as `subscribe` does. Events matched earlier still arrive."""
+        """Remove a filter. Unless disconnected, wait until every reachable broker has removed it.
+
+        Events that were matched earlier still arrive.
+        """
         text = content.encode_filter(content_filter)
         if text not in self._session.state.wants:
             raise UsageError(f"not subscribed to {text}")
@@ -134,7 +141,7 @@ class Client:
     async def migrate(self, broker: str, replay: bool = True) -> None:
         """Drop the connection and attach to `broker`, which delivers the missed events.
 
-        With `replay=False`, discard them, and any other event that arrives during this call.
+        With `replay=False`, discard the missed events and any others that arrive during this call.
         """
         self._peers.address(broker)  # refuses an unknown broker
         if not isinstance(replay, bool):
@@ -149,7 +156,8 @@ class Client:
         try:
             await self._synchronize()  # links are FIFO, so the missed events precede the echo
         finally:
-            if self._dialler is dialler:  # else a later call has taken over
+            # Otherwise a later `migrate` or `disconnect` has taken over.
+            if self._dialler is dialler:
                 self._session.is_discarding = False
 
     async def resume(self, replay: bool = True) -> None:
@@ -177,9 +185,11 @@ class Client:
                 await asyncio.sleep(PROBE_SECONDS)
 
     async def close(self) -> None:
-        """Flush and disconnect. A named client requeues its unread events; others unsubscribe.
+        """Wait until a broker has all published events, and then disconnect.
 
-        After a BrokerError, the unread events can still be read, and `close` can be called again.
+        A client with a `name` hands its unread events back to the broker. A client without one
+        removes its filters. After a BrokerError, the unread events can still be read, and `close`
+        can be called again.
         """
         async with self._closing:
             try:
@@ -201,7 +211,7 @@ class Client:
         return self
 
     async def __aexit__(self, error_type: type | None, *_: object) -> None:
-        """Close. After an exception, wait only briefly unless the broker is connected."""
+        """Close the client. After an exception, give up quickly if no broker is connected."""
         if error_type is None:
             await self.close()
             return
@@ -233,7 +243,7 @@ class Client:
         return f"{self._id}-{next(self._numbers)}"
 
     async def _stay_connected(self) -> None:
-        """Redial the broker until it refuses this client."""
+        """Reconnect to the broker after every disconnect, until the broker refuses this client."""
         address = self._peers.address(self.broker)
         while not self._error:
             link = self._attempt = AcknowledgedLink(self._session, self.broker)
@@ -248,7 +258,7 @@ class Client:
             await asyncio.sleep(REDIAL_SECONDS)
 
     async def _unsubscribe_all(self) -> None:
-        """Remove all filters if connected, and wait for one probe to follow the removals."""
+        """If connected, remove all filters, and wait for one probe sent after the removals."""
         session = self._session
         if session.link and session.state.wants:
             for text in session.state.wants:
@@ -276,7 +286,7 @@ class Client:
                     raise BrokerError(f"{self.broker}: disconnected while requeueing unread events")
 
     async def _synchronize(self) -> None:
-        """Wait until every reachable broker has this client's filters, unless it is offline."""
+        """Wait until every reachable broker has this client's filters, or the client is offline."""
         self._require_usable()
         async with self._deadline("no answer"):
             while self._dialler and not await self._probe():
@@ -285,8 +295,9 @@ class Client:
     async def _probe(self) -> int:
         """Return the number of reachable brokers if all have the current filters, else 0.
 
-        A probe floods the tree, and its echo lists each broker's version of this client's filters.
-        `state.sent` is the client's own sequence number, which grows when it changes them.
+        A probe floods the tree of brokers, and its echo lists each broker's version of this
+        client's filters. The client's own version is `state.sent`, which grows with each change of
+        its filters.
         """
         session = self._session
         token = self._next_id()

@@ -1,4 +1,7 @@
-"""The messages of brokers and clients as JSON arrays: `[type, field, ...]`."""
+"""Encode, decode and validate the messages that brokers and clients exchange over TCP.
+
+Each message is a JSON array: `[type, field, ...]`.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ from .content import MAX_INTEGER, decode_filter, validate_event
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Asks every reachable broker for its version of a client's filters. It changes no route."""
+    """A request that every reachable broker report its version of a client's filters.
+
+    A probe changes no route.
+    """
 
     subscriber: m.SubscriberId
     token: str
@@ -23,7 +29,7 @@ class Probe:
 
 @dataclass(frozen=True, slots=True)
 class Echo:
-    """The reply to a `Probe`, with one version for each broker behind the sender."""
+    """The reply to a `Probe`, with the filter version of each broker reached via the sender."""
 
     subscriber: m.SubscriberId
     token: str
@@ -32,7 +38,10 @@ class Echo:
 
 @dataclass(frozen=True, slots=True)
 class Requeue:
-    """An unread event of a closing client, which counts as undelivered when its link ends."""
+    """A message by which a closing client hands an unread event back to its broker.
+
+    When the client's link ends, the broker treats the event as undelivered.
+    """
 
     event: m.EventId
 
@@ -89,7 +98,8 @@ def numbered(value: object) -> m.Numbered:
     return m.Numbered(name(subscriber), integer(number))
 
 
-# A parser for each leading field. mft-pubsub-r leaves the other fields at their defaults.
+# For each message type, the parsers of its first fields. Any later fields are not transmitted,
+# since the brokers' protocol leaves them at their defaults.
 PARSERS: dict[type, tuple[Parser, ...]] = {
     m.Pub: (text,),  # validated by the broker that matches it
     m.PubFor: (event_text, tuple_of(name)),

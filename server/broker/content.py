@@ -1,7 +1,9 @@
-"""Events and filters that need no declaration: the name of each is its JSON text.
+"""Encode and validate the events and filters of the publish/subscribe service.
 
-An event is `[id, attributes, payload, encoding]`. No table of events exists, so an event is freed
-with the last message or queue that holds it.
+The protocol knows an event or a filter only by name. Here that name is the whole JSON text, so
+nothing needs declaring. An event's text is `[id, attributes, payload, encoding]`. No table of
+events exists, so an event is freed with the last message or queue that holds it. A *loss report* is
+a special event that counts dropped events.
 """
 
 from __future__ import annotations
@@ -104,7 +106,7 @@ def is_loss_report(text: str) -> bool:
 
 
 def encode_filter(table: Mapping[str, Any]) -> FilterId:
-    """Return the same text for all spellings of a filter. Raises UsageError."""
+    """Return a filter's canonical JSON text, the same for all spellings. Raises UsageError."""
     text = to_json(filters.filter_table(filters.parse_filter(table)))
     require_size("a filter", text, MAX_FILTER_BYTES)
     return FilterId(text)
@@ -118,7 +120,10 @@ def decode_filter(text: str) -> filters.Filter:
 
 
 def require_size(subject: str, text: str, limit: int) -> None:
-    """Refuse text that is too long. It must be ASCII, so that its length is its size in bytes."""
+    """Raise UsageError unless `text` is ASCII and has at most `limit` bytes.
+
+    ASCII is required so that the length in characters is the size in bytes.
+    """
     if not text.isascii():
         raise UsageError(f"{subject} must be ASCII; use JSON's \\u escapes")
     if len(text) > limit:
@@ -126,7 +131,7 @@ def require_size(subject: str, text: str, limit: int) -> None:
 
 
 def require_json(value: Any, levels: int) -> None:
-    """Refuse a payload that is too deep, or that JSON would alter."""
+    """Raise UsageError if a payload is nested too deeply, or JSON cannot represent it exactly."""
     if isinstance(value, (dict, list, tuple)):
         if not levels:
             raise UsageError(f"a payload may be nested at most {MAX_PAYLOAD_DEPTH} levels deep")
@@ -140,12 +145,15 @@ def require_json(value: Any, levels: int) -> None:
 
 
 class ContentRules(Rules):
-    """Evaluates f(e) on demand, where a scenario has a precomputed table."""
+    """The protocol's rules, with filters matched against events by parsing their JSON texts.
+
+    The model checker instead looks matches up in a precomputed table.
+    """
 
     def matches(self, f: FilterId, e: EventId) -> bool:
         return filters.matches(decode_filter(f), validated_attributes(e))
 
 
-# Without frames, which `link.py` adds around batches of messages.
+# These rules leave out the protocol's numbered frames. `link.py` adds them, for whole batches.
 RULES = ContentRules(PRINTED, repeats_uns=True)
 FAMILY = replace(family(REPAIRED, {}), rules=RULES, notes=False)

@@ -1,7 +1,8 @@
-"""The protocol's acknowledged link on one TCP connection, with flow control and heartbeats.
+"""Carry a broker's or client's messages over one TCP connection, with acknowledgements.
 
-TCP does not tell a sender what arrived before a disconnect; `spec/repaired/frames.py` does. TCP
-retransmits, so that layer's timer is not needed. A frame carries a batch of messages.
+TCP does not tell a sender what arrived before a disconnect. So messages are sent in batches, as
+numbered *frames* that the peer acknowledges. The numbering is done by `spec/repaired/frames.py`,
+whose retransmission timer is not needed over TCP. This module adds flow control and heartbeats.
 """
 
 from __future__ import annotations
@@ -24,8 +25,8 @@ from . import codec
 from .backlog import Backlog
 
 FORMAT = "roamcheck-broker/1"
-WINDOW = 16  # unacknowledged frames
-FRAME_MESSAGES = 128  # a frame ends when it reaches this or FRAME_BYTES
+WINDOW = 16  # the most frames that may be unacknowledged
+FRAME_MESSAGES = 128  # a frame is full at this many messages, or at FRAME_BYTES
 FRAME_BYTES = 1 << 18
 HEARTBEAT_SECONDS = 1.0
 MAX_MISSED_HEARTBEATS = 15
@@ -34,7 +35,7 @@ SLICE_SECONDS = 0.01  # a broker handles one link's input this long before it se
 
 
 class Endpoint(Protocol):
-    """A broker or client. A callback rejects the peer by raising ValueError."""
+    """The broker or client that owns a link. Its callbacks reject a peer by raising ValueError."""
 
     def on_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None: ...
     def on_message(self, link: AcknowledgedLink, message: Any) -> None: ...
@@ -51,17 +52,21 @@ class AcknowledgedLink:
             dialled  # the broker that this end dials; empty if it accepted the connection
         )
         self.wire = Connection(self.on_lines, lambda _: self.close(), self.on_reject)
-        self.peer = ""  # from the greeting, as is `session`
+        self.peer = ""  # the peer's name; this and `session` come from its greeting
         self.session = ""
         self.error = ""  # why either end refused the other
         self.dial_failure = ""  # why the socket could not be opened
-        self.allowed = frozenset[type]()  # the owner sets this when it accepts the greeting
+        # The message types that the peer may send. The owner sets them when it accepts the
+        # greeting.
+        self.allowed = frozenset[type]()
         self.line = frames.FRESH  # frame numbers, and the batches that await acknowledgement
         self.unsent = deque[Any]()
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
         self.requeued = Backlog()  # events that the client has handed back unread
-        self.is_forgotten = False  # the client returns to a broker that has lost its filters
-        self.filters_to_restore = 0  # its later subscriptions are new, and get no earlier events
+        self.is_forgotten = False  # the client has returned, but the broker has lost its filters
+        # How many of the client's next subscriptions restore old filters. Any later subscription is
+        # new, and gets no earlier events.
+        self.filters_to_restore = 0
         self.next_slice: asyncio.Handle | None = None  # the scheduled `handle_messages`
         self.last_ack = 1  # an acknowledgement names the next frame that is expected
         self.missed_heartbeats = 0
@@ -145,10 +150,11 @@ class AcknowledgedLink:
                 return
             with self.rejecting_bad_input():
                 self.on_record(json.loads(line))
-        # A client that talks but acknowledges nothing would stall its publishers for ever.
+        # Input counts as a sign of life, except from a client with unacknowledged frames. A client
+        # that talks but never acknowledges would stall the publishers for ever.
         if not (self.is_to_client and self.line.unacknowledged):
             self.missed_heartbeats = 0
-        # Otherwise a call is already scheduled.
+        # If `next_slice` is set, a call of `handle_messages` is already scheduled.
         if self.next_slice is None:
             self.handle_messages()
 
@@ -186,7 +192,7 @@ class AcknowledgedLink:
                 raise ValueError('expected {"frame": N, "messages": [...]} or {"ack": N}')
 
     def on_frame(self, number: int, batch: Any) -> None:
-        """Queue a frame's messages. Raises ValueError if it is out of order or over a limit."""
+        """Queue a frame's messages. Raises ValueError for a frame out of order or over a limit."""
         # The returned acknowledgement is unused: one is sent only after the frame is handled.
         self.line, _, accepted = frames.receive(self.line, Frame(number, batch))
         if accepted is None:
@@ -196,10 +202,10 @@ class AcknowledgedLink:
         self.unhandled.append(deque(batch))
 
     def handle_messages(self) -> None:
-        """Pass received messages to the owner; a broker gets one time slice of them.
+        """Pass received messages to the owner. At a broker, pause after `SLICE_SECONDS`.
 
-        A broker that handled a whole window at once could miss its heartbeats. Its peers would
-        then reconnect and send the same window again, for ever.
+        A broker that handled all pending frames at once could fail to send its heartbeats. Its
+        peers would then reconnect and send the same frames again, for ever.
         """
         self.next_slice = None
         deadline = monotonic() + SLICE_SECONDS
@@ -226,7 +232,7 @@ class AcknowledgedLink:
 
     def on_reject(self, wire: Connection, reason: str) -> None:
         self.error = reason
-        if not self.dialled:  # during authentication, nothing else tells this link
+        if not self.dialled:  # during authentication, no other callback would close this link
             self.loop.call_soon(self.close)
 
     def reject(self, reason: str) -> None:

@@ -1,4 +1,4 @@
-"""The brokers' addresses and the tree that connects them."""
+"""Read the *peers file*, which lists the brokers' addresses and the tree that connects them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Peers:
         return self.addresses[broker]
 
     def tree_digest(self) -> str:
-        """Identify the tree. Brokers that disagree about it could form a cycle."""
+        """Return a hash of the tree. Brokers that disagree about the tree could form a cycle."""
         return hashlib.sha256(repr(sorted(self.parents.items())).encode()).hexdigest()[:16]
 
 
@@ -61,7 +61,7 @@ def parse_addresses(table: dict[str, Any]) -> dict[str, Address]:
 
 
 def parse_parents(table: Any, brokers: list[str]) -> dict[str, str]:
-    """Return the tree. The first broker is its root, and the default parent."""
+    """Return each broker's parent. The first broker is the root, and the default parent."""
     root, *others = brokers
     if not isinstance(table, dict):
         raise ValueError(f'parents: expected a table such as {{ b3 = "b2" }}, got {show(table)}')

@@ -1,4 +1,8 @@
-"""The echo algorithm, by which a client learns that its filters have reached the brokers."""
+"""Let a client find out whether its filters have reached all brokers.
+
+Each broker passes the client's `Probe` on to its other neighbours. Once they have answered, it
+replies with an `Echo` that lists their versions of the filters, and its own.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ class Probes:
         self.waves: dict[Probe, Wave] = {}
 
     def on_probe(self, sender: str, probe: Probe) -> None:
-        """Start a wave with this broker's version, and pass the probe to the other neighbours."""
+        """Note this broker's version of the filters, and pass the probe to the other neighbours."""
         state = self.router.state
         awaited = set[str](greeted(state)) - {sender}
         self.waves[probe] = Wave(sender, awaited, [state.number(probe.subscriber)])
@@ -41,7 +45,7 @@ class Probes:
             self.stop_awaiting(sender, probe)
 
     def link_down(self, peer: str) -> None:
-        """Drop the waves that came from `peer`, and let the others finish without it."""
+        """Forget the probes from `peer`, and stop waiting for `peer` in all other probes."""
         self.waves = {probe: wave for probe, wave in self.waves.items() if wave.origin != peer}
         for probe in list(self.waves):
             self.stop_awaiting(peer, probe)

@@ -1,18 +1,21 @@
-"""Events for the subscribers that a restarted broker has forgotten.
+"""Deliver the events that are published while a restarted broker does not know all subscribers.
 
-An event is matched once, at its publisher's broker, which after a restart knows no filters. It
-cannot tell a restart from a first start, so refusing events until it knows them all would let one
-absent broker stop every publisher. Instead it routes each event to the subscribers that it knows,
-keeps it, and matches it again for those that it relearns.
+An event is matched against filters once, at its publisher's broker. After a restart, that broker
+knows no filters. It cannot tell a restart from a first start, so if it refused events until it knew
+all filters, one absent broker would stop every publisher. Instead it routes each event to the
+subscribers that it knows, keeps the event, and matches it again when it relearns a filter.
 
-Filters come back in two ways:
+A *probe* is a message that visits every reachable broker, and collects an *echo* from each. Filters
+come back in two ways:
 
-* From another broker, as `BsubClaim`. This is over once a *survey*, a probe of this broker's own,
-  is echoed by every broker. Links are FIFO, so each echo follows the filters of its sender.
-* From the subscriber, as `Sub`, which other brokers cannot tell from a new subscription. So its
-  broker follows each with an *announcement*, a probe whose token begins with `RESTORED`.
+* From another broker, as `BsubClaim`. This phase ends when every broker has echoed a *survey*,
+  which is a probe that the restarted broker sends. Links are FIFO, so a broker's echo arrives after
+  its filters.
+* From the subscriber, as `Sub`. Other brokers cannot tell that from a new subscription. So the
+  subscriber's broker follows each such `Sub` with an *announcement*: a probe whose token begins
+  with `RESTORED`.
 
-Both are ordinary probes, so brokers without this module pass them on.
+Surveys and announcements are ordinary probes, so brokers without this module pass them on.
 """
 
 from __future__ import annotations
@@ -42,7 +45,8 @@ from .probes import Probes
 
 RESTORED = "restored-"
 SURVEY_SECONDS = 0.1
-# If every broker has forgotten a subscriber, none knows that it exists, so none can wait for it.
+# How long events are kept for returning clients after all brokers have answered. The time is fixed
+# because no broker can wait for a subscriber that all brokers have forgotten.
 RETURN_SECONDS = 60.0
 
 
@@ -50,11 +54,11 @@ RETURN_SECONDS = 60.0
 class KeptEvent:
     event: EventId
     attributes: filters.Attributes
-    targets: tuple[SubscriberId, ...]  # those to which it has been routed
+    targets: tuple[SubscriberId, ...]  # the subscribers to which the event has been routed
 
 
 class Recovery:
-    """The events that a broker's clients have published since it started."""
+    """A store of the events published at a broker since its start, for relearned subscribers."""
 
     def __init__(self, probes: Probes, broker_count: int, warn: Callable[[str], None]) -> None:
         self.probes = probes
@@ -106,7 +110,10 @@ class Recovery:
                 self.warn("queue overflow: dropping the oldest events for unreached brokers")
 
     def after_control(self, message: Any) -> None:
-        """React to a message about filters or routes, which the router has just handled."""
+        """Replay kept events if `message` shows that a subscriber predates this broker's start.
+
+        `message` concerns filters or routes, and the router has just handled it.
+        """
         if self.is_over:
             return
         state = self.router.state
@@ -117,8 +124,8 @@ class Recovery:
             return
         if isinstance(message, BsubClaim):
             self.replay(message.subscriber)
-        # A named client's new process looks like a new subscriber, until a neighbour turns out to
-        # have an older version of its filters.
+        # A named client that has restarted looks like a new subscriber. It is known to be an old
+        # one once a neighbour reports an earlier version of its filters.
         versions: tuple[tuple[SubscriberId, int], ...] = ()
         if isinstance(message, BmigOnce):
             versions = (*message.children, *message.others)
@@ -138,11 +145,14 @@ class Recovery:
             self.replay(probe.subscriber)
 
     def replay(self, subscriber: SubscriberId) -> None:
-        """Route the kept events that the subscriber has missed, after a report of dropped ones."""
+        """Send the subscriber the kept events that it has missed.
+
+        If events that it may have missed were dropped from `kept`, a loss report is sent first.
+        """
         current = set(self.router.state.filters(subscriber))
         if self.is_over or not current:
             return
-        # An upper bound: the dropped events can no longer be matched.
+        # `lost` is an upper bound, since dropped events can no longer be matched against filters.
         lost = min(self.dropped, self.missed.get(subscriber, 0))
         if lost and subscriber not in self.replayed:
             self.router.receive(self.name, PubFor(content.loss_report(lost), (subscriber,)))

@@ -1,4 +1,7 @@
-"""Runs the `BrokerNode` that the checker explores. Every routing decision is that node's."""
+"""Make a real broker's routing decisions with `BrokerNode`, the code that is model-checked.
+
+Events that wait for an absent subscriber are kept outside that node, in a bounded `Backlog`.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +17,9 @@ from roamcheck.spec.repaired.state import ArrowBroker
 from .backlog import Backlog
 from .content import FAMILY
 
-# The node's queues are unbounded tuples, copied on every append. It only appends to a queue or
-# sends all of it, so this one placeholder can stand for the whole content of a `Backlog`.
+# A placeholder event that stands, in one of the node's queues, for a whole `Backlog`. The node's
+# own queues are unbounded tuples, which every append copies. One placeholder is enough, since the
+# node only appends to a queue or sends all of it.
 BACKLOG = EventId("(backlog)")
 
 
@@ -59,8 +63,8 @@ class BrokerRouter:
     def apply(self, node: BrokerNode, sends: Sends) -> None:
         """Adopt a handler's new `node`, and transmit its `sends`.
 
-        The node's queue for a subscriber holds only the placeholder `BACKLOG`; the events are in
-        `backlogs`. A message with the placeholder is sent once for each of them.
+        The node's queue for a subscriber holds only the placeholder `BACKLOG`, and the real events
+        are in `backlogs`. A message with the placeholder is sent once for each of those events.
         """
         has_changed = node.own is not self.node.own
         self.node = node

@@ -1,4 +1,8 @@
-"""A broker on TCP: it admits clients and children, redials its parent, and applies backpressure."""
+"""Run one broker of the publish/subscribe service as a TCP server.
+
+The brokers form a tree, which a *peers file* describes. A broker accepts clients and children, and
+keeps reconnecting to its parent. It applies backpressure by delaying acknowledgements.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from .recovery import Recovery
 from .router import BrokerRouter
 
 MAX_CLIENT_LINE_BYTES = 1 << 22
-QUIET_REDIALS = 10  # brokers that start together need a few
+QUIET_REDIALS = 10  # failed dials before a warning; brokers that start together need a few
 NAME_TAKEN = "another client has connected with this name"
 
 
@@ -43,7 +47,8 @@ class BrokerService:
         self.links: dict[str, AcknowledgedLink] = {}
         # For each link with unacknowledged input, the links on which that input caused output.
         self.downstream: dict[AcknowledgedLink, set[AcknowledgedLink]] = {}
-        self.receivers = set[AcknowledgedLink]()  # of the current message
+        # The links on which the current message caused output.
+        self.receivers = set[AcknowledgedLink]()
         self.last_error = ""
         self.is_stopped = False
 
@@ -128,7 +133,10 @@ class BrokerService:
             self.router.add_child(peer)
 
     def validate_hello(self, link: AcknowledgedLink, hello: dict[str, Any]) -> None:
-        """Raise ValueError unless the greeting fits the peers file. Only a child sends `tree`."""
+        """Raise ValueError unless the greeting fits the peers file.
+
+        Only a child broker's greeting has `tree`, a hash of the tree in its own peers file.
+        """
         if link.dialled:
             if link.peer != link.dialled:
                 raise ValueError(f"expected {link.dialled} at this address, found {link.peer}")
@@ -188,16 +196,17 @@ class BrokerService:
                 raise ValueError(f"expected a subscriber, got the broker {subscriber}")
 
     def on_request(self, link: AcknowledgedLink, message: Any) -> None:
-        """Handle a client's SUB, UNS or MIG.
+        """Handle a client's request to subscribe (SUB), unsubscribe (UNS) or migrate (MIG).
 
-        They subscribe, unsubscribe and migrate. `message.t` is the client's sequence number, and
-        `state.number` the latest that this broker knows.
+        `message.t` is the client's sequence number, and `state.number` gives the latest one that
+        this broker knows.
         """
         state = self.router.state
         if message.t <= state.number(message.subscriber):
-            link.close()  # a leftover: the client has changed its filters at another broker since
+            link.close()  # stale: the client has since changed its filters at another broker
             return
-        # A returning client adds its new filters before it removes the obsolete ones.
+        # Allow twice the limit, since a returning client adds new filters before it removes old
+        # ones.
         if isinstance(message, Sub) and len(state.filters(message.subscriber)) > 2 * MAX_FILTERS:
             raise ValueError(f"a client may have {MAX_FILTERS:,} filters")
         # A client that names its previous broker, but is unknown here, has been forgotten.
@@ -224,7 +233,7 @@ class BrokerService:
                 self.links[client].reject(NAME_TAKEN)
 
     def on_progress(self) -> None:
-        """Acknowledge input, unless it has filled the window of an outgoing link.
+        """Acknowledge each link's input, unless the resulting output waits on a congested link.
 
         This cannot deadlock: a broker never waits for the neighbour that waits for it, the brokers
         form a tree, and clients acknowledge unconditionally.
@@ -243,7 +252,7 @@ class BrokerService:
         if link.error not in ("", NAME_TAKEN) and error != self.last_error:  # once, not per redial
             self.last_error = error
             self.warn(error)
-        # Otherwise the peer was never admitted, or a newer link has replaced this one.
+        # Skip the clean-up if the peer was never admitted, or a newer link has replaced this one.
         if self.links.get(link.peer) is link:
             del self.links[link.peer]
             self.router.link_down(

@@ -1,4 +1,8 @@
-"""A client's protocol state, which outlives its connections."""
+"""Keep the state of a publish/subscribe client across its connections to brokers.
+
+The session runs the model-checked subscriber code, discards duplicate events, and resends
+unacknowledged publications.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +23,11 @@ from .backlog import Backlog
 from .content import RULES, event_id
 from .link import AcknowledgedLink
 
-REMEMBERED_IDS = 200_000  # to discard duplicates
+REMEMBERED_IDS = 200_000  # the number of recent event IDs kept to detect duplicates
 
 
 class ClientSession:
-    """Runs the checked subscriber, discards duplicates and resends unacknowledged events."""
+    """One client's filters, received events and unsent events. It outlives any one connection."""
 
     def __init__(self, name: str, is_durable: bool) -> None:
         self.state = Subscriber(
@@ -36,19 +40,22 @@ class ClientSession:
             owed=(),
             received=(),
         )
-        if is_durable:  # continue, with MIG, above the sequence numbers of any earlier process
+        # A named client may have run before. So it attaches as if it had migrated (with MIG), and
+        # takes its sequence number from the clock, to exceed those of any earlier process.
+        if is_durable:
             self.state = replace(
                 self.state, broker=BrokerId("unknown"), sent=time.time_ns() // 1000
             )
-        self.link: AcknowledgedLink | None = None  # once greeted
+        self.link: AcknowledgedLink | None = None  # set once the broker has sent its greeting
         self.broker_count = 0
         self.inbox = Backlog()
         self.outbox = deque[Pub]()  # what was published while offline, or not acknowledged
-        self.is_discarding = False  # while it attaches without replay
+        self.is_discarding = False  # True while the client attaches with `replay=False`
         self.is_leaving = False  # if so, new events stay unacknowledged, for the broker to keep
         self.seen = set[str]()  # the IDs of recent events; `seen_order` has the oldest first
         self.seen_order = deque[str]()
-        self.echoes: dict[str, tuple[int, ...]] = {}  # by token; empty while awaited
+        # The reply to each probe, by the probe's token. It is empty until the reply arrives.
+        self.echoes: dict[str, tuple[int, ...]] = {}
         self.changed = asyncio.Event()
 
     @property
@@ -67,7 +74,7 @@ class ClientSession:
 
     def apply(self, reaction: clients.ClientReaction) -> None:
         """Adopt the subscriber state that a client algorithm returned, and send its messages."""
-        # `asked` only grows, and `on_filters` reads no more than its first filter.
+        # Keep one filter of `asked`, which would grow forever. `on_filters` reads only the first.
         self.state = replace(reaction.subscriber, asked=reaction.subscriber.asked[:1])
         for message in reaction.sends:
             self.send(message)
@@ -107,7 +114,7 @@ class ClientSession:
 
     @contextmanager
     def requeueing(self, link: AcknowledgedLink) -> Iterator[None]:
-        """Send the unread events back. If the block fails, they are readable again."""
+        """Send the unread events back to the broker. If the `with` block raises, restore them."""
         link.acknowledge()
         self.is_leaving = True
         events = [*self.inbox.drain()]

@@ -1,1 +1,4 @@
-"""The papers' evaluation: mobile nodes on a shared radio channel. Start at `experiment.py`."""
+"""Simulate mobile nodes on a shared radio channel, to measure a protocol's delivery rate.
+
+This reproduces the evaluation in the papers on the bundled protocols. Start at `experiment.py`.
+"""

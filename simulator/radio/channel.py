@@ -1,12 +1,13 @@
-"""A shared radio channel with CSMA and additive interference.
+"""Simulate a radio channel that all nodes share, with CSMA and additive interference.
 
-A frame is received if it has no bit error; the error rate depends on the
+A frame is received if it has no bit error. The error rate depends on the
 signal-to-interference-plus-noise ratio (SINR). A node that senses an idle channel transmits its
 whole queue.
 
-As in Castalia, carrier sensing looks back: the radio reports the mean power of the recent past.
-That includes a frame that has just ended, so a node that answers or relays it first backs off for a
-random time. If it listened only from then on, all relays of a broadcast would start at once.
+As in the Castalia simulator, carrier sensing measures the mean power over the recent past. A frame
+that has just ended still counts. So a node that wants to answer or relay that frame finds the
+channel busy, and backs off for a random time. Otherwise all relays of a broadcast would start at
+once.
 """
 
 from __future__ import annotations
@@ -112,7 +113,7 @@ class RadioChannel:
         for forgotten_at, other in self.ended:
             if forgotten_at <= now:
                 continue
-            if other == sender:  # it could not listen while it transmitted
+            if other == sender:  # the sender could not listen while it transmitted
                 self.schedule(window, self.sense, sender)
                 return
             level += self.power[other][sender] * (forgotten_at - now) / window
@@ -147,7 +148,10 @@ class RadioChannel:
         self.schedule(frame.size * 8 / self.world.bits, self.end_transmission, transmission)
 
     def end_transmission(self, transmission: Transmission) -> None:
-        """Start the sender's next frame, and deliver this one wherever it had no bit error."""
+        """End a transmission, and deliver its frame to each receiver that had no bit error.
+
+        If the sender has another frame queued, that frame starts at once.
+        """
         self.accumulate_errors()
         self.transmissions.remove(transmission)
         sender = transmission.frame.sender
@@ -161,7 +165,7 @@ class RadioChannel:
             self.busy[sender] = False
         self.on_transmitted(transmission.frame)
         for receiver, log_probability in transmission.log_probability.items():
-            # A rate of 0 draws no random number, so that each seed keeps its run.
+            # Draw no random number if the loss rate is 0, as that would change every seed's run.
             if self.world.loss and self.rng.random() < self.world.loss:
                 continue
             # The logarithm 0 means certain reception, which needs no random number.
@@ -169,10 +173,10 @@ class RadioChannel:
                 self.on_received(receiver, transmission.frame)
 
     def accumulate_errors(self) -> None:
-        """Update the reception probabilities. Call it before the set of transmissions changes.
+        """Update the reception probabilities. Call this before the set of transmissions changes.
 
-        Each is multiplied by the probability that all bits since the last update arrived intact. A
-        reception that has become all but impossible is dropped.
+        Each probability is multiplied by the probability that all bits since the last update
+        arrived intact. A reception is abandoned when it falls to `MIN_LOG_PROBABILITY`.
         """
         bits = (self.now - self.updated_at) * self.world.bits
         self.updated_at = self.now

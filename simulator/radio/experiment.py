@@ -1,4 +1,7 @@
-"""One run of the papers' evaluation: mobile brokers, subscribers and publishers with radios."""
+"""Simulate mobile nodes with radios for one run, and measure how many events are delivered.
+
+This reproduces the evaluation in the protocols' papers. A *mote* is a node with its link layer.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,11 @@ FILTERS = (FilterId("f1"), FilterId("f2"))  # the papers state that each event m
 
 @dataclass(frozen=True, slots=True)
 class Metrics:
-    """Means over subscribers; `sent` is frames per node. The field names are stored columns."""
+    """The measurements of one run. Counts of events and migrations are means per subscriber.
+
+    `sent` is the mean number of frames per node, and `rounds` is a total. The field names are also
+    the names of stored columns.
+    """
 
     to_receive: float
     received: float
@@ -47,14 +54,15 @@ class Metrics:
     def rate(self) -> float:
         """The papers' delivery rate: the fraction of the expected events that were received.
 
-        Publish/subscribe expects only the events that reached a broker that knew the subscriber,
-        and AODV all of them. Use `overall_rate` to compare protocols. A rate of no events is NaN.
+        With publish/subscribe, an event is expected only if it reached a broker that knew the
+        subscriber. With AODV, all events are expected. So use `overall_rate` to compare protocols.
+        The rate is NaN if no event is expected.
         """
         return self.received / self.to_receive if self.to_receive else nan
 
 
 class Experiment:
-    """The event queue, nodes and statistics of one seeded run. It is the motes' environment."""
+    """One seeded run, with its event queue, nodes and statistics. The motes call back into it."""
 
     def __init__(
         self,
@@ -130,7 +138,8 @@ class Experiment:
         self.expected: dict[str, set[str]] = {s: set() for s in subscribers}
         # By subscriber and event: the hops and the delay of the first delivery.
         self.deliveries: dict[str, dict[str, tuple[int, float]]] = {s: {} for s in subscribers}
-        self.replayed = dict.fromkeys(subscribers, 0)  # the first deliveries that came in a REP
+        # How many first deliveries came in a REP, the message that replays a stored event.
+        self.replayed = dict.fromkeys(subscribers, 0)
         self.published_at: dict[str, float] = {}
         self.looping_events = set[str]()
         self.duplicates: list[tuple[str, str]] = []  # (event, subscriber)
@@ -244,5 +253,5 @@ class Experiment:
         return sorted(failures, key=lambda failure: (failure.published_at, failure.subscriber))
 
     def record_hops(self, event: str, hops: int) -> None:
-        if hops > len(self.names):  # so it has visited some node twice
+        if hops > len(self.names):  # the event has visited some node twice
             self.looping_events.add(event)

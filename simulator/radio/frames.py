@@ -43,7 +43,7 @@ class DataAck(NamedTuple):
 class EventCopy(str):
     """An event's name, with the number of hops that this copy has travelled.
 
-    It equals the plain name, so the count passes through a protocol's handlers and queues unseen.
+    It compares equal to the plain name, so a protocol passes the count on without noticing it.
     """
 
     hops = 0
@@ -61,9 +61,10 @@ def after_hop(message: Any) -> Any:
 def frame_size(payload: Any, world: RadioParameters, carriers: Collection[type] = ()) -> int:
     """Return the size in bytes of the frame that carries `payload`.
 
-    `world.field` is the size of one scalar, `world.payload` that of an event, and `world.overhead`
-    that of the lower layers' headers. An event is charged one field per recipient that it names.
-    `carriers` are the classes in which a variant sends events; all their other fields are charged.
+    `world` gives the sizes of one scalar (`field`), of an event (`payload`) and of the lower
+    layers' headers (`overhead`). A bundled message with an event adds one scalar for each recipient
+    that it names. `carriers` are the message classes in which a modified protocol sends events. In
+    those classes, every field besides the event counts.
     """
     if not isinstance(payload, Data):
         return count_fields(payload) * world.field + world.overhead
@@ -90,12 +91,12 @@ def count_fields(payload: Any) -> int:
 
 
 def message_size(message: Any, events: int) -> int:
-    """Return the bytes on one link of a message with so many events, by the default parameters."""
+    """Return the bytes of a message that carries `events` events, with the default parameters."""
     world = DEFAULT_PARAMETERS
     payload = DataAck(0) if isinstance(message, Ack) else Data(message, 0, 0.0)
     if not events:
         return frame_size(payload, world)
-    # `frame_size` charges one event, and takes each further one for a field.
+    # `frame_size` counts only one event in full, and each further event as a scalar.
     return frame_size(payload, world, [type(message)]) + (events - 1) * (
         world.payload - world.field
     )

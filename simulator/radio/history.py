@@ -1,7 +1,7 @@
-"""Turn the part of a radio simulation around a delivery failure into a scenario.
+"""Turn a failed delivery in a radio simulation into a scenario for the model checker.
 
-The scenario lists the recorded topology changes in order. The checker then explores the
-interleavings of the messages.
+The scenario lists, in order, the topology changes that were recorded around the event's
+publication. The checker then explores the interleavings of the messages.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ from roamcheck.spec.filters import parse_filter
 
 
 class Attachment(NamedTuple):
-    """A node chose `to` as its next hop or broker. None means that it became a leader."""
+    """A record that `node` chose `to` as its next hop or broker.
+
+    If `to` is None, the node became the leader (the root) of its tree.
+    """
 
     time: float  # seconds
     node: str
@@ -42,12 +45,12 @@ class DeliveryFailure:
 def failure_scenario(
     failure: DeliveryFailure, brokers: list[str], history: list[Attachment], before: int, after: int
 ) -> Scenario | None:
-    """Return a scenario with the publication and the given numbers of moves around it.
+    """Return a scenario with the failed event's publication and the moves around it.
 
-    Returns None if the publisher had no broker or the next hops formed a cycle.
-
-    `history` lists, in time order, each node's choices of a next hop. The scenario keeps those of
-    `brokers` and the subscriber: up to `before` ahead of the publication, and `after` behind it.
+    `history` lists, in time order, each node's choices of a next hop. Of the choices by `brokers`
+    and the subscriber, the scenario keeps up to `before` that precede the publication and up to
+    `after` that follow it. Returns None if the publisher had no broker or the next hops formed a
+    cycle.
     """
     relevant = {*brokers, failure.subscriber}
     moves = [entry for entry in history if entry.node in relevant]

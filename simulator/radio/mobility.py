@@ -1,4 +1,7 @@
-"""Random waypoint mobility, and log-distance path loss with log-normal shadowing."""
+"""Move the nodes of the radio simulation, and compute the signal strength between them.
+
+The models are random waypoint movement, and log-distance path loss with log-normal shadowing.
+"""
 
 from __future__ import annotations
 

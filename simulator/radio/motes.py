@@ -1,9 +1,14 @@
-"""The link layer below a protocol node: neighbour discovery by heartbeats, and stop-and-wait ARQ.
+"""Simulate the link layer that connects a protocol's node to the radio channel.
 
-The papers do not say how a broker learns that a neighbour joined or left. Here each message carries
-the time at which its link was opened. A later time announces a new link, and messages of an earlier
-link are not acknowledged. A neighbour has left if its heartbeat names another next hop. A heartbeat
-also lists the sender's neighbours, so a node detects that it was dropped.
+A *mote* is a node together with this layer. It discovers neighbours by broadcast heartbeats
+(*beacons*), and retransmits each message until it is acknowledged (stop-and-wait ARQ).
+
+The protocols' papers do not say how a broker learns that a neighbour joined or left. Our rules are:
+
+* Each message carries the time at which its link was opened. A later time announces a new link, and
+  messages of an earlier link are not acknowledged.
+* A neighbour has left if its heartbeat names another next hop.
+* A heartbeat lists the sender's neighbours, so a node can detect that it was dropped.
 """
 
 from __future__ import annotations
@@ -36,7 +41,7 @@ class MoteEnvironment(Protocol):
     world: RadioParameters
     now: float
     rng: Random
-    carriers: Collection[type]  # the classes in which a variant sends events
+    carriers: Collection[type]  # the message classes in which a modified protocol sends events
 
     def schedule(self, seconds: float, callback: Callable[..., None], *arguments: object) -> None:
         """Call `callback` after a delay in simulated time."""
@@ -48,7 +53,7 @@ class MoteEnvironment(Protocol):
         """Record that the subscriber should receive the event."""
 
     def record_delivery(self, subscriber: str, event: str, hops: int, is_rep: bool) -> None:
-        """Record that the subscriber received the event, in a REP or in another message."""
+        """Record that the subscriber received the event. `is_rep` means that it was replayed."""
 
     def record_attachment(self, node: str, to: str | None) -> None:
         """Record a node's new next hop, or None if it became a leader."""
@@ -58,7 +63,7 @@ class MoteEnvironment(Protocol):
 
 
 def is_replay(message: Any) -> bool:
-    """Return whether the message is a REP, or a variant's message of that kind."""
+    """Return whether the message is of the kind REP, which replays a stored event."""
     return kind(message) == "REP"
 
 
@@ -73,12 +78,12 @@ class Mote:
         self.attempts: dict[str, int] = {}  # by receiver: transmissions of its first queued message
         self.sequence = count(1)
         self.last_received = dict[str, int]()  # by sender: the latest sequence number
-        self.link_epochs: dict[str, float] = {}  # when its links were opened
+        self.link_epochs: dict[str, float] = {}  # by neighbour: when the link was opened
         self.migrations = 0
         self.wants_acks = True
-        self.joined_at = 0.0  # when it joined its next hop or, as a client, its broker
-        self.last_heard = 0.0  # the latest beacon of that node
-        # seconds without a beacon before it leaves its next hop
+        self.joined_at = 0.0  # when the node joined its next hop (for a client, its broker)
+        self.last_heard = 0.0  # when the latest beacon of that next hop arrived
+        # The number of seconds without a beacon after which the node leaves its next hop.
         self.silence_timeout = env.world.misses * env.world.period
 
     # ---- Messages --------------------------------------------------------------------------------
@@ -90,7 +95,8 @@ class Mote:
         # Adopt the node's new state. These handlers have exactly one outcome.
         ((self.node, sends),) = parse_outcomes(result, self.node, event)
         if isinstance(before, SubscriberNode):
-            # Only what reaches the application counts: a variant's client may discard or delay.
+            # Count only the events that reach the application. The subscriber of a modified
+            # protocol may discard or delay an event.
             is_rep = event == "receive" and is_replay(arguments[-1])
             for e in self.node.own.received[len(before.own.received) :]:
                 self.env.record_delivery(self.name, str(e), getattr(e, "hops", 0), is_rep)
@@ -98,7 +104,7 @@ class Mote:
             self.dispatch(send)
 
     def dispatch(self, send: Any) -> None:
-        """Route one output of a handler. A message without a link returns to the node."""
+        """Act on one output of a handler. The node gets back any message to an unlinked peer."""
         if isinstance(send, Note):
             if isinstance(send.word, Owed):
                 self.env.expect_delivery(send.to, send.word.event)
@@ -110,7 +116,7 @@ class Mote:
     def enqueue(self, to: str, message: Any) -> None:
         """Queue a message for in-order delivery, with retransmission until it is acknowledged.
 
-        By default, REP and publishers' messages are transmitted only once.
+        By default, replayed events (REP) and publishers' messages are transmitted only once.
         """
         data = Data(message, next(self.sequence), self.link_epochs.get(to, 0.0))
         queue = self.unacknowledged.setdefault(to, deque())
@@ -205,9 +211,9 @@ class Mote:
         return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
 
     def keeps_next_hop(self, hop: str | None, sender: str) -> bool:
-        """Return whether to ignore another broker's beacon, as the next hop was heard recently.
+        """Return whether to ignore a beacon from `sender`, since the next hop was heard recently.
 
-        A beacon from the next hop itself updates `last_heard`.
+        A beacon from the next hop `hop` itself is never ignored, and updates `last_heard`.
         """
         if sender == hop:
             self.last_heard = self.env.now
@@ -229,7 +235,7 @@ class Mote:
 
 
 class BrokerMote(Mote):
-    """A broker that runs the heartbeat overlay protocol."""
+    """A broker with its link layer. It builds a tree with other brokers by heartbeats."""
 
     node: BrokerNode
 
@@ -242,7 +248,7 @@ class BrokerMote(Mote):
         self.timer = ""
 
     def update_timer(self) -> None:
-        """Start the overlay's single timer if it has changed."""
+        """Start the heartbeat protocol's single timer, unless it is running already."""
         ((name, periods),) = self.station.timers().items()
         if name != self.timer:
             self.timer = name
@@ -255,8 +261,8 @@ class BrokerMote(Mote):
     def apply_overlay(self, result: tuple[Station, Sends]) -> None:
         """Apply an overlay handler's result: change the broker's links and broadcast heartbeats.
 
-        The overlay elects a leader and gives each broker a next hop towards it, which is None at
-        the leader. `result` is its new state and its sends.
+        The overlay is the heartbeat protocol. It elects a leader and gives each other broker a next
+        hop towards the leader. `result` has the overlay's new state and its outputs.
         """
         before = self.station.member
         station, sends = result
@@ -290,21 +296,21 @@ class BrokerMote(Mote):
             self.disconnect(sender)
         # A tree link exists only while one end is the other's next hop.
         if payload.hop != self.name and sender != next_hop and self.node.linked(sender):
-            self.disconnect(sender)  # it has chosen another next hop
+            self.disconnect(sender)  # the sender has chosen another next hop
         has_same_leader = payload.beat.leader == self.station.member.leader
         if self.keeps_next_hop(next_hop, sender) and has_same_leader:
             return
         result = self.station.receive(sender, payload.beat)
-        # The overlay first gives its current next hop time to relay this round.
+        # `LATER` means that the current next hop first gets time to relay this heartbeat.
         if result is LATER:
             self.env.schedule(self.env.world.period / 2, self.on_deferred_beacon, sender, payload)
         elif result is not None:
             self.apply_overlay(result)
 
     def on_deferred_beacon(self, sender: str, payload: Beacon) -> None:
-        """Accept a deferred beacon if the next hop has not relayed its round by now.
+        """Accept a postponed beacon, unless that round's heartbeat has arrived in the meantime.
 
-        Counting one missed round makes the overlay stop waiting for its next hop.
+        Setting `missed` to 1 makes the heartbeat protocol stop waiting for its next hop.
         """
         if self.station.member.newest < payload.beat.round:
             self.station = replace(self.station, member=replace(self.station.member, missed=1))
@@ -327,7 +333,10 @@ class ClientMote(Mote):
         self.buffered: list[str] = []  # events published while detached
 
     def on_beacon(self, sender: str, payload: Beacon) -> None:
-        """Follow a heartbeat that is better, newer or ends a silence, and attach to its sender."""
+        """Attach to the sender of a heartbeat, unless the current broker was heard recently.
+
+        The heartbeat must name a better leader, belong to a newer round, or follow a long silence.
+        """
         member = self.member
         beat = payload.beat
         if self.keeps_next_hop(member.hop, sender):
@@ -350,7 +359,7 @@ class ClientMote(Mote):
             self.joined_at = self.last_heard = self.link_epochs[sender] = self.env.now
             self.env.record_attachment(self.name, sender)
             declines_replay = self.node.family.rules.readings.replay == "unwanted"
-            # ANEW, in place of the previous broker, declines the events missed meanwhile.
+            # Passing ANEW instead of the previous broker declines a replay of the missed events.
             self.handle("opened", sender, ANEW if declines_replay else previous)
             buffered, self.buffered = self.buffered, []
             for event in buffered:

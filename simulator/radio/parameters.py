@@ -1,10 +1,12 @@
-"""The parameters of the radio simulation, each with its source.
+"""Define the parameters of the radio simulation, which reproduces the papers' evaluation.
+
+The comment on each parameter ends in the source of its value:
 
 * stated: given in a paper.
 * default: the default of Castalia, the simulator that the papers used.
 * inferred: derived from the published raw data.
 * guessed: the original value is unknown.
-* fitted: it is unknown, and this one was chosen so that results match the published data.
+* fitted: the original value is unknown, and ours was chosen to match the published results.
 
 docs/findings/radio.md lists what each inferred or fitted value was chosen to match.
 """
@@ -75,7 +77,8 @@ REMOVED = {
     "joins": "any audible broker can be a next hop",
 }
 PUBSUB_ONLY = frozenset({"period", "misses", "publisher_acks", "replay_acks"})
-# These readings concern a scenario's moves and links, which the radio's link layer replaces.
+# The readings (interpretations of the papers) that have no effect here. They concern a scenario's
+# moves and links, which the simulated link layer replaces.
 SCENARIO_READINGS = frozenset({"reroot", "merges", "losses-left", "old-link", "short-break"})
 POSITIVE = frozenset({"cell", "bits", "width", "period"})
 DECIBELS = frozenset({"near", "noise", "floor", "hears"})

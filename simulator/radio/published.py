@@ -1,7 +1,7 @@
-"""The published results of the papers' evaluation: means of ten runs, from the raw data.
+"""The measurements that the protocols' papers published, for comparison with our simulation.
 
-Source: Ugaitz Amozarrain and Mikel Larrea, github.com/ugaitz/MFTPubSubData. They are plotted in
-TR19 section 7 and WN23 section 6.
+Each entry is the mean of ten runs, computed from the raw data of Ugaitz Amozarrain and Mikel
+Larrea, github.com/ugaitz/MFTPubSubData. The papers plot them in TR19 section 7 and WN23 section 6.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The link layer below an AODV router: timers and broadcasts."""
+"""Run an AODV router in the radio simulation, by providing its timers and broadcasts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .motes import BROADCAST, Mote, MoteEnvironment
 
 
 class RouterMote(Mote):
-    """An AODV router. A publisher is given its recipients in advance."""
+    """An AODV router with its link layer. A publishing router knows its recipients in advance."""
 
     node: RfcRouter  # type: ignore[assignment]
 
@@ -21,7 +21,7 @@ class RouterMote(Mote):
         """`careful` holds the AODV options; `recipients` are where published events go."""
         super().__init__(name, RfcRouter(name, (BROADCAST,), careful), env)  # type: ignore[arg-type]
         self.recipients = recipients
-        self.timers = dict[str, int]()  # the generation of each running timer
+        self.timers = dict[str, int]()  # a unique number for each running timer, by name
 
     def handle(self, event: str, *arguments: Any) -> None:
         before = self.node

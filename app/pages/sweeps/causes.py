@@ -1,4 +1,7 @@
-"""The causes on a sweep's page: each in words, with its pseudocode and its shortest trace."""
+"""Render the violations that a sweep (a batch of checks) found, for its HTML report.
+
+Similar violations form one *cause*, shown with its shortest trace and the pseudocode that it runs.
+"""
 
 from __future__ import annotations
 
@@ -46,10 +49,11 @@ MAX_LISTED_CAUSES = 1_000
 class Traces:
     """The stored traces of a report. Drawing one replays it, so hundreds take a while."""
 
-    texts: Mapping[str, str]  # by `trace_name`
-    model: str | None = None  # the user's file, without which its traces are only listed
+    texts: Mapping[str, str]  # the content of each trace file, by `trace_name`
+    model: str | None = None  # the user's model file; its traces cannot be drawn without it
     on_progress: Callable[[str], None] = lambda _: None
-    targets: Mapping[str, str] = field(default_factory=dict)  # of several models, by their place
+    # If the sweep has several models: the file to load, by the "place" column of a cause.
+    targets: Mapping[str, str] = field(default_factory=dict)
     drawn: int = 0
     obstacles: list[str] = field(default_factory=list)  # why traces were not replayed
 
@@ -91,7 +95,7 @@ def render_causes(causes: Sequence[Row], traces: Traces) -> str:
 
 
 def extent(cause: Row) -> str:
-    """Return how often a cause occurs, and where its shortest trace is from."""
+    """Return a text that says how often a cause occurs, and where its shortest trace was found."""
     if "scenario" in cause:
         settings = (overview.setting_text(name, cause[name]) for name in ("radio", "readings"))
         where = f"in {cause['scenario']} ({', '.join(settings)})"
@@ -108,12 +112,16 @@ def replay_hint(cause: Row) -> str:
 
 
 def failure_text(cause: Row) -> str:
-    """The stored text may state what should hold or what went wrong, so it is only quoted."""
+    """Return a sentence that names the violated property and quotes the failed condition.
+
+    The condition's label is only quoted, since it may state either what should hold or what went
+    wrong.
+    """
     return f'Violates the property "{cause["property"]}" (label: "{cause["conjunct"]}")'
 
 
 def listed_cause(cause: Row) -> str:
-    """Return a cause for whose trace the page has no room."""
+    """Return the HTML of a cause without its trace, for use when the page is full."""
     lines = describe(parse_citations(cause["cause_lines"] or ()))
     facts = extent(cause) + (f" It runs {lines}." if lines else "")
     heading = f"<b>{escape(failure_text(cause))}</b><small>{escape(facts)}</small>"
@@ -130,7 +138,7 @@ def drawn_cause(cause: Row, traces: Traces, is_open: bool) -> str:
 
 
 def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> tuple[str, str]:
-    """Return a violation in one sentence, and as HTML its trace, pseudocode and command."""
+    """Return a sentence on the violation, and the HTML of its trace, pseudocode and command."""
     view = replayed(cause, text, model, obstacles)
     if isinstance(view, str):
         sentence = failure_text(cause)
@@ -146,10 +154,10 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
 
 
 def replayed(cause: Row, text: str, model: str | None, obstacles: list[str]) -> TraceView | str:
-    """Return the view of a cause's trace, or why there is none. A failure adds to `obstacles`.
+    """Replay a cause's trace and return its view, or else a sentence on why it was not replayed.
 
-    Reading a sweep never runs a user's code, unless the user names it. A `model` that cannot be
-    loaded raises RoamcheckError.
+    If the replay fails, the reason is also appended to `obstacles`. A user's code is run only if
+    the user names its file as `model`. Raises RoamcheckError if `model` cannot be loaded.
     """
     is_variant = "+" in cause.get("protocol", "")
     if ("network" in cause or is_variant) and model is None:
@@ -179,7 +187,7 @@ def critical_step(view: TraceView) -> str:
 
 
 def recorded_steps(cause: Row, text: str) -> str:
-    """Return the steps as the trace file states them, which needs no model."""
+    """Return an HTML listing of the steps in the trace file, without loading the model."""
     loads = network_reader.loads if "network" in cause else trace_format.loads
     try:
         recording = loads(text, "the trace")
@@ -202,7 +210,7 @@ def recorded_steps(cause: Row, text: str) -> str:
 
 
 def pseudocode(cause: Row) -> str:
-    """Return the lines that a cause executes, as the bundled algorithms transcribe them."""
+    """Return the HTML of the pseudocode lines that a cause runs, as our Python transcription."""
     cited = parse_citations(cause.get("cause_lines") or ())
     if not cited:
         return ""
@@ -219,10 +227,10 @@ def pseudocode(cause: Row) -> str:
 
 
 def transcription(lines: Lines) -> Iterator[str]:
-    """Yield the Python source of these lines, with the paper's numbers in the margin."""
+    """Yield the Python source of the pseudocode `lines`, each after the paper's line number."""
     algorithm = f"{lines.source} {lines.algorithm}"
     for module in ALGORITHMS:
-        quoted: dict[int, set[int]] = {}  # by source line: the numbers that it cites
+        quoted: dict[int, set[int]] = {}  # the paper's line numbers, by line of the source
         for line, spans in tags(module).items():
             cited = (span for span in spans if span.algorithm == algorithm)
             if numbers := {number for span in cited for number in lines.numbers if number in span}:
@@ -239,7 +247,7 @@ def transcription(lines: Lines) -> Iterator[str]:
 
 
 def statement_at(module: str, line: int) -> range:
-    """Return the lines of the statement on a line. Of a block, only the header counts."""
+    """Return the line numbers of the statement at `line`. For a block, return only its header."""
     spans = [span for span in statement_spans(module) if span[0] <= line <= span[1]]
     first, last = spans[-1] if spans else (line, line)
     return range(first, last + 1)

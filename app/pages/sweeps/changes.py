@@ -1,4 +1,8 @@
-"""The fixed and broken configurations on a sweep's page, each of which opens its trace."""
+"""Render the part of an HTML report that shows where two protocols get different verdicts.
+
+A configuration is *fixed* if only the base protocol violates a property, and *broken* if only the
+other protocol does.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ MAX_DRAWN_CHARACTERS = 1_000_000  # for the broken configurations, and again for
 
 
 class ChangeRows:
-    """Draws as many traces as fit. Any other row links to a drawn trace with the same cause."""
+    """The rows of the fixed and broken configurations, with as many traces drawn as fit.
+
+    A row without a drawing links to a drawn trace that has the same cause of failure.
+    """
 
     def __init__(self, changes: Sequence[Row], traces: Traces) -> None:
         self.first = next(iter(changes), None)
@@ -24,7 +31,7 @@ class ChangeRows:
         self.examples: dict[str, Row] = {}  # by cause
         firsts = {row["cause"]: row["number"] for row in reversed(changes)}
         sizes = Counter[str]()
-        # One of each cause comes first, so that every row has something to link to.
+        # Draw one trace of each cause first, so that every row has a drawing to link to.
         for row in sorted(changes, key=lambda row: firsts[row["cause"]] != row["number"]):
             if sizes[row["change"]] < MAX_DRAWN_CHARACTERS:
                 sentence, body = traces.draw(row)
@@ -33,7 +40,7 @@ class ChangeRows:
                 sizes[row["change"]] += len(body)
 
     def render(self, entry: Entry, row: Row | None) -> str:
-        """Return one configuration. `row` is its item of the summary's "changes", if it has one."""
+        """Return the HTML of one configuration. `row` is its item in `summary.changes`, if any."""
         heading = f"<b>{escape(entry.name)}</b>: {escape(entry.properties)}"
         if row is None:
             return f'<div class="cause">{heading}</div>'

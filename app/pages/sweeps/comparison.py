@@ -1,4 +1,4 @@
-"""A comparison of two protocols as a page: the verdict, the table and the traces."""
+"""Render the result of `roamcheck compare`, which compares two protocols, as an HTML page."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 from .causes import drawing
 from .page import folded, note, report_page, text_table
 
-# Of the broken scenarios, and again of the fixed ones. Drawing a trace takes up to a second.
+# The most traces to draw in each of the sections "Broken" and "Fixed". Each takes up to a second.
 MAX_DRAWN = 4
 
 

@@ -1,4 +1,7 @@
-"""The files of a comparison that people read: its page, and its table and figure for a paper."""
+"""Write the report files of `roamcheck compare`, which compares two protocols.
+
+The files are an HTML page, and a table and a figure that can be put into a paper.
+"""
 
 from __future__ import annotations
 
@@ -73,9 +76,10 @@ def caption(result: Comparison) -> str:
 
 
 def plot_measures(result: Comparison) -> Figure:
-    """Return a figure one column wide, with the means beside their differences.
+    """Return a figure, one column wide, of both protocols' means beside their differences.
 
-    The intervals of the two means would overlap, and hide what the pairing shows.
+    Only the differences have confidence intervals. Intervals on the means would overlap, and hide
+    what pairing the runs by seed reveals.
     """
     from matplotlib.figure import Figure
 

@@ -1,4 +1,7 @@
-"""The paired costs on a sweep's page: a table for each unit, with each interval drawn."""
+"""Render the part of an HTML report that compares two protocols' costs on the same seeds.
+
+Messages and bytes each get a table, with the confidence intervals drawn.
+"""
 
 from __future__ import annotations
 

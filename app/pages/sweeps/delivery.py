@@ -1,4 +1,4 @@
-"""The report of a measurement of delivery as a page."""
+"""Render an HTML report on a protocol's delivery rate at several rates of message loss."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""One sentence for a whole sweep. That of its first model would hide a failure of the second."""
+"""Write the headline of an HTML report on several models.
+
+It sums up all models, since the first model's result could hide a failure of the second.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +10,18 @@ from collections.abc import Mapping, Sequence
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.kinds import Summary
 
-MAX_NAMED = 3  # more would not fit in two lines of a heading
+MAX_NAMED = 3  # the most models to name; more would not fit in a two-line heading
 
 
 def sweep_headline(findings: Mapping[str, Sequence[str]], total: int, noun: str) -> str:
-    """Return the headline. `findings` says who has each, such as "a violation", the worst first."""
+    """Return a headline such as "A violation in 1 of 3 protocols: aodv."
+
+    `findings` maps each finding, such as "a violation", to the names of the models that have it.
+    The worst finding comes first.
+    """
     parts: list[str] = []
-    counted: set[str] = set()  # each only once, or a lesser finding would seem to be another's
+    # Count a model only for its worst finding, or one model would seem to be two.
+    counted: set[str] = set()
     for finding, owners in findings.items():
         names = [name for name in owners if name not in counted]
         counted.update(names)
@@ -28,6 +36,9 @@ def sweep_headline(findings: Mapping[str, Sequence[str]], total: int, noun: str)
 
 
 def with_headline(headline: str, result: Sequence[str], summary: Summary) -> list[str]:
-    """Return `result` under the headline, which keeps any notice that the sweep is unfinished."""
+    """Return the sentences of `result` with `headline` in front.
+
+    If `result` begins with notices that the sweep is unfinished, they become part of the headline.
+    """
     notices = bool(summary.missing_seeds) + bool(summary.unexplored)
     return [" ".join([*result[:notices], headline]), *result[notices:]]

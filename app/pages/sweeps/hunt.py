@@ -1,4 +1,7 @@
-"""The report of a hunt as a page: a picture of each cause, and a plot of when each was found."""
+"""Render the HTML report of a hunt: many random runs of a protocol, one for each seed.
+
+Similar failures form one *cause*. The page draws each cause, and plots when each was found.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from .headline import sweep_headline, with_headline
 from .page import document, errors, note, text_table
 
 WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
-LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # of the area within its axes
+LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # the edges of the area within a plot's axes
 MAX_COUNT_TICKS = 6
 FINDINGS = {
     "violated": "a violation",
@@ -59,7 +62,7 @@ def render_hunt(location: str, summary: HuntSummary, traces: Traces) -> str:
     steps = plural(sum(hunt["steps"] for hunt in summary.hunts), "step")
     result = summary.result
     overview = failure_rates(summary)
-    if any(hunt_overview.comparison_sentences(summary)):  # then the rest is small print
+    if any(hunt_overview.comparison_sentences(summary)):  # a variant is compared with its base
         outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
         result = [sentence for sentence in result if not isinstance(sentence, Outcome)]
         overview += "".join(map(note, outcomes))
@@ -69,11 +72,15 @@ def render_hunt(location: str, summary: HuntSummary, traces: Traces) -> str:
 
 
 def is_one_subject(summary: HuntSummary) -> bool:
-    """Return whether the first sentence covers the sweep: one model, or a variant and its base."""
+    """Return whether the result's first sentence can serve as the headline of the whole page.
+
+    It can if the report is about one model, or about one variant and its base protocol.
+    """
     hunts = summary.hunts
     if len(hunts) == 2:
         return any(hunt["comparison"] for hunt in hunts) and not summary.errors
-    # "Is not shown to break anything" would hide the failures that a lone variant inherits.
+    # A lone variant's sentence may be "is not shown to break anything". As a headline, that would
+    # hide the failures that the variant shares with its base protocol.
     is_compared = any(hunt_overview.comparison_sentences(summary))
     return len(hunts) == 1 and (not is_compared or any(hunt_overview.blamed(summary.causes, "own")))
 
@@ -85,7 +92,7 @@ def headline(hunts: Sequence[Row]) -> str:
 
 
 def failure_rates(summary: HuntSummary) -> str:
-    """Return a bar for each configuration: the share of its seeds that fail, with an interval."""
+    """Return a bar for each configuration: the fraction of failing seeds, with a 95% interval."""
     rows = []
     for hunt in hunt_overview.failures_first(summary):
         if seeds := hunt["seeds"] - hunt["errors"]:
@@ -101,7 +108,7 @@ def failure_rates(summary: HuntSummary) -> str:
 
 
 def cause_lists(groups: list[CauseGroup], traces: Traces, opens_first: bool) -> Iterator[str]:
-    """Yield each group under its title. The inherited causes are folded away."""
+    """Yield the HTML of each group of causes. Causes shared with the base protocol are folded."""
     for blame, title, causes in groups:
         first = groups[0].causes[0] if opens_first and blame != "inherited" else None
         items = "".join(
@@ -123,7 +130,7 @@ def cause_item(cause: Row, extent: str, traces: Traces, is_open: bool) -> str:
 
 
 def example(cause: Row, traces: Traces) -> Iterator[str]:
-    """Yield what a cause's readings mean, and then the scenario and the trace of its example."""
+    """Yield HTML for a cause: notes on its interpretations of the papers, and its example."""
     names = [setting.partition("=")[0] for setting in cause["readings"]]
     for reading in READINGS:
         if reading.name in names:
@@ -154,7 +161,10 @@ def when_to_stop(summary: HuntSummary) -> str:
 
 
 def plot(hunt: Discoveries) -> str:
-    """Return the causes and the kinds of failure against the seeds, which are on a log scale."""
+    """Return an SVG plot of the numbers of causes and kinds of failure found, against the seeds.
+
+    The axis of the seeds is logarithmic.
+    """
     x = LogAxis([1, max(hunt.kinds.seeds, 10)], LEFT, RIGHT)
     most = max(len(hunt.causes.found), len(hunt.kinds.found))
     stride = ceil(most / MAX_COUNT_TICKS)
@@ -178,7 +188,7 @@ def plot(hunt: Discoveries) -> str:
 
 
 def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterator[str]:
-    """Yield a plot's lines with their labels, which are given by position."""
+    """Yield a plot's grid lines and labels. `columns` and `rows` map coordinates to labels."""
     yield draw_text(unit, Box((LEFT + RIGHT) / 2, BOTTOM + 34, 0, 0))
     for x, label in columns.items():
         yield f'<path d="M{x:.1f} {TOP}V{BOTTOM}"/>'
@@ -203,9 +213,9 @@ def round_ticks(highest: float) -> list[float]:
 
 
 def convergence_plot(hunt: Row) -> str:
-    """Return the slowest and the median time of convergence against the number of nodes."""
+    """Return a plot of the slowest and the median convergence time against the number of nodes."""
     rows = hunt["convergence"]
-    sizes = round_ticks(max(rows[-1]["nodes"], MAX_COUNT_TICKS))  # so that they are whole
+    sizes = round_ticks(max(rows[-1]["nodes"], MAX_COUNT_TICKS))  # keeps the ticks integral
     times = round_ticks(hunt["slowest_convergence"]["seconds"] or 1)
 
     def x(nodes: float) -> float:

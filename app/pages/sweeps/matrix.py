@@ -1,4 +1,4 @@
-"""The page of a sweep of several models: their table and costs, and the trace of each failure."""
+"""Render the HTML report that compares several models: their verdicts, costs and traces."""
 
 from __future__ import annotations
 
@@ -68,13 +68,17 @@ def cell_item(cell: Row | None, anchors: dict[tuple[int, str], int]) -> str:
         statuses = {each["status"] for each in cell["properties"].values()}
         style = "holds" if statuses == {"holds"} else "undecided"
     remarks = "".join(f"<small>{escape(text)}</small>" for text in matrix.remarks(cell))
-    # A line that began with "lost" would say the opposite.
+    # Never break a line after "not": a line that began with "lost" would say the opposite.
     remarks = remarks.replace("not seen ", "not seen&nbsp;").replace("not ", "not&nbsp;")
     return f'<td class="{style}">{", ".join(words)}{remarks}</td>'
 
 
 def trace_items(table: Row, traces: Traces) -> Iterator[str]:
-    """A link's target is inside the fold, which makes a browser open it."""
+    """Yield a folded `<details>` element for each trace.
+
+    The anchor for links is inside the element, so that a browser unfolds it when a link is
+    followed.
+    """
     for anchor, row in enumerate(table["traces"]):
         sentence = failure_text(row)
         body = replay_hint(row)
@@ -88,7 +92,10 @@ def trace_items(table: Row, traces: Traces) -> Iterator[str]:
 
 
 def cost_plot(plot: matrix.CostPlot, models: list[str]) -> str:
-    """The messages are on a log scale, or one protocol that floods would flatten all others."""
+    """Return an SVG plot of each model's mean number of messages against the network's size.
+
+    The messages are on a log scale, or one protocol that floods would flatten all other curves.
+    """
     points = [point for curve in plot.curves.values() for point in curve.items()]
     measured = sorted({size for size, _ in points})
     powers = [log2(mean) for _, mean in points if mean] or [0.0]

@@ -1,4 +1,7 @@
-"""The report of a sweep as one self-contained HTML page, which has no script."""
+"""Render the report of a sweep (a batch of many checks) as one HTML page without scripts.
+
+Other reports reuse its layout and tables.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +35,8 @@ from .headline import sweep_headline, with_headline
 T = TypeVar("T")
 MAX_COLUMNS = 100
 MAX_ROWS = 500
-VISIBLE_ROWS = 8  # the others of a long table are folded
-# By key in the summary's "outcomes": the word for it, which is also its CSS class.
+VISIBLE_ROWS = 8  # the remaining rows of a long table are folded
+# Maps each key of the summary's "outcomes" to its word on the page, which is also its CSS class.
 OUTCOMES = {"violated": "violated", "errors": "error", "undecided": "undecided", "holds": "holds"}
 
 
@@ -58,7 +61,10 @@ def render_sweep(location: str, summary: CheckSummary, traces: Traces) -> str:
 
 
 def headed_result(summary: CheckSummary) -> list[str]:
-    """Return the result, under a headline unless its first sentence covers every protocol."""
+    """Return the sentences of the result, with a headline added if they cover several protocols.
+
+    A comparison gets no headline, since its first sentence already covers both protocols.
+    """
     models = {} if isinstance(summary, ProbabilitySummary) else overview.outcomes_by_model(summary)
     if len(models) < 2 or summary.comparison:
         return [*summary.result]
@@ -115,7 +121,10 @@ def note(text: str) -> str:
 
 
 def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """Return a table whose cells are already HTML. A long one is folded, and then cut off."""
+    """Return an HTML table of cells that are already HTML.
+
+    A long table is partly folded, and rows beyond `MAX_ROWS` are left out.
+    """
 
     def part(some: Sequence[Sequence[str]]) -> str:
         head = "".join(f"<th>{escape(name)}</th>" for name in columns)
@@ -126,7 +135,10 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
 
 def folded(rows: Sequence[T], total: int, render: Callable[[Sequence[T]], str]) -> str:
-    """Render the first `rows` of `total`, all but a few of them behind a fold."""
+    """Return `rows` as HTML. In a long list, the rows after the first `VISIBLE_ROWS` are folded.
+
+    `total` is the number of rows before the caller cut the list short.
+    """
     if total <= VISIBLE_ROWS + 2:
         return render(rows)
     rest = render(rows[VISIBLE_ROWS:])

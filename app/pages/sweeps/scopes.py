@@ -1,4 +1,4 @@
-"""The report of a sweep of scopes as a page."""
+"""Render the HTML report on exhaustive checks of *scopes*: all networks of one small size."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def render_scopes(location: str, summary: ScopeSummary, traces: Traces) -> str:
     sections["Errors"] = errors(summary)
     states = plural(sum(row["states"] or 0 for row in summary.scopes), "state")
     result = [scopes.result_sentence(entry["label"], own) for entry, own in configurations]
-    result += summary.result[len(configurations) :]  # those about the whole sweep
+    result += summary.result[len(configurations) :]  # the sentences about the whole sweep
     if len(configurations) > 1:
         result.insert(0, sweep_headline(findings, len(configurations), "configuration"))
     return document(location, states, result, "", sections)

@@ -1,7 +1,8 @@
-"""The topology of a trace as a strip of small trees: the start, and each change of a link.
+"""Draw how the network changes during a trace, as a row of small trees for an HTML report.
 
-A sequence chart shows who sends what, but not why: that b2 is now below b3. A trace's own page
-draws that with a script, one step at a time. A report has no script, and must survive printing.
+A sequence chart shows who sends what, but not why, such as that b2 is now a child of b3. A single
+trace's page animates that with a script. A report has no script and must be printable, so it gets
+one panel for the start and one for each change of a link.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from roamcheck.app.pages.view import Topology, TraceView
 from roamcheck.checker.support.html import escape
 from roamcheck.model.papers.scenario import Scenario
 
-MAX_PANELS = 8  # of a longer strip, the middle is left out
+MAX_PANELS = 8  # if there are more, the middle panels are left out
 LEVEL = 48  # pixels between a node and its children
 NODE_HEIGHT = 20
 GAP = 12
@@ -35,7 +36,8 @@ def topology_strip(view: TraceView) -> str:
     changed = [n for n in range(1, len(states)) if edges(states[n]) != edges(states[n - 1])]
     panels = [panel(states[0], states[0], "at the start" if changed else "throughout")]
     for row, following in zip(changed, [*changed[1:], len(states)], strict=False):
-        # Re-rooting takes further steps, so the last state with these links shows the new leader.
+        # The tree gets its new leader some steps after the links change, so draw the last state
+        # that has these links.
         caption = f"after step {view.step_numbers[row]}"
         panels.append(panel(states[following - 1], states[row - 1], caption))
     if len(panels) > MAX_PANELS:
@@ -50,7 +52,7 @@ def topology_strip(view: TraceView) -> str:
 
 
 def start_strip(scenario: Scenario) -> str:
-    """Return the first panel alone, for a trace that cannot be replayed."""
+    """Return a picture of the scenario's initial topology, for a trace that cannot be replayed."""
     homes = {p.name: p.at for p in scenario.publishers}
     homes |= {s.name: s.at for s in scenario.subscribers}
     start = Topology(
@@ -67,7 +69,7 @@ def strip(panels: list[str], legend: str = LEGEND) -> str:
 
 
 def edges(topology: Topology) -> list[tuple[str, str]]:
-    """Return the links between brokers, and those of the attached clients."""
+    """Return the links between brokers, and the link of each attached client to its broker."""
     links = [(min(link), max(link)) for link in topology.links]
     return sorted(links) + [(b, c) for c, b in sorted(topology.attachments.items()) if b]
 
@@ -114,7 +116,10 @@ def next_hops(topology: Topology, subscriber: str) -> list[tuple[str, str]]:
 
 
 def routes(topology: Topology, subscriber: str, places: Places, width: float) -> Iterator[str]:
-    """Draw the next hops. They bend, so that two that point at each other are both seen."""
+    """Yield an SVG arrow from each broker to its next hop towards `subscriber`.
+
+    The arrows are curved, so that both are visible if two brokers point at each other.
+    """
     correct = {subscriber: subscriber}  # by node: its neighbour on the way to the subscriber
     both_ways = [*edges(topology), *((v, u) for u, v in edges(topology))]
     while nearer := {u: v for u, v in both_ways if v in correct and u not in correct}:
@@ -146,7 +151,7 @@ def arrow(start: Point, end: Point, width: float) -> str:
 
 
 def place(topology: Topology, pitch: float) -> Places:
-    """Give each leaf a column, and centre a parent above its children."""
+    """Return node positions: each leaf has a column, and parents are centred over children."""
     neighbours: Mapping[str, list[str]] = {
         name: [] for name in (*topology.follows, *topology.attachments)
     }
@@ -157,7 +162,7 @@ def place(topology: Topology, pitch: float) -> Places:
     columns = count()
 
     def visit(name: str, depth: int) -> float:
-        places[name] = 0, 0  # a heartbeat overlay may have a cycle
+        places[name] = 0, 0  # mark as visited: links built by heartbeats may form a cycle
         below = [visit(other, depth + 1) for other in neighbours[name] if other not in places]
         x = (below[0] + below[-1]) / 2 if below else (next(columns) + 0.5) * pitch
         places[name] = x, depth * LEVEL + NODE_HEIGHT / 2 + 2

@@ -1,31 +1,34 @@
-"""Unmodified asyncio programs as nodes. Imported only when `roamcheck.Program` is first used.
+"""Run unmodified asyncio programs as the nodes of a checked network.
 
-`runtime/` runs a program on virtual sockets and a virtual clock. `live/` runs several forward, as
-the `searches/` propose. `model/`, `audit/`, `diagnosis/` and `wording/` supply what the checker's
-core needs for a search of states. The core reaches them only through `plugin.py`.
+`runtime/` runs one program on virtual sockets and a virtual clock. `live/` executes one run of
+several programs, and `searches/` chooses the runs. `model/`, `audit/`, `diagnosis/` and `wording/`
+support the checker's search of all states, which reaches them only through `plugin.py`. The package
+is imported when `roamcheck.Program` is first used.
 
-These terms are used throughout. The glossary, `nodes/` and each folder here define the others.
+These terms are used throughout:
 
-* A *step* gives a program one input, and iterates its loop until that is idle. `effects` is the
-  record of the running step, also found as `CURRENT.value` or `RUNNING.effects`; those are None
-  between steps. Its `pick` has the search try each answer, its `refuse` ends the check with an
-  error, and its `unguarded` calls the checker's own code.
-* The *kernel* holds a program's sockets, and exchanges *segments* with those of other nodes. A
+* A *step* gives a program one input, and runs its event loop until the loop is idle.
+* `effects` is the record of the running step. `CURRENT.value` and `RUNNING.effects` hold it, or
+  None between steps. `effects.pick` makes the search try each option, `effects.refuse` ends the
+  check with an error, and `effects.unguarded` calls the checker's own code.
+* The *kernel* holds a program's sockets, and exchanges *segments* with other nodes' kernels. A
   *dial* is an attempt to connect.
-* A *request* is a `Close`, or a `Post` of a segment without a connection, such as a dial or a
-  datagram. It waits in the slot "links of NODE" until a "relink" step *serves* it.
+* A *request* is a `Close`, or a `Post` of a connectionless segment, such as a dial or a datagram.
+  It waits in the slot "links of NODE" until a "relink" step *serves* it.
 * A *job* is a call that went to an executor. It gets no thread, but runs as a step of its own.
-* A coroutine cannot be copied, so a *copy* of a program is made by repeating its inputs, its
-  *history*. `COPIES` keeps each alive until it can be freed unnoticed.
-* A *local state* is one exact state of a program. Its *derivation* is the state before it, the call
-  that led on from there, and that call's *script*: the options that it chose.
-* A *build* is one compilation of the model. Its steps share a `precision`, in which they note what
-  they need of the next build, and what the verdict must say that they `assume`.
+* A program's *history* is its inputs so far. Coroutines cannot be copied, so a *copy* of a program
+  is made by replaying its history. `COPIES` keeps each copy alive until freeing it can affect no
+  step.
+* A *local state* is one exact state of a program. Its *derivation* is the previous state, the call
+  made there, and that call's *script*: the options that the call chose.
+* A *build* is one compilation of the model. In a shared `precision` object, its steps record what
+  the next build must add, and which assumptions the verdict must list.
 * A *durable* attribute survives a crash.
 """
 
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES
 
-# The I/O barrier, the watchdog and the hiding of output recognize the code under test by these.
+# The I/O barrier, the watchdog and the hiding of output use these module names to recognize the
+# code under test.
 RUNTIME_PACKAGES.add(f"{__name__}.")
 STEP_MODULES.add(f"{__name__}.program")

@@ -1,12 +1,14 @@
-"""Find the call of compiled code that makes a step differ when it runs again, and word its stub.
+"""Find the compiled function that makes a program unrepeatable, and propose a stub to replace it.
 
-A program gets repeatable bytes from `os.urandom`, but OpenSSL and the like ask the operating system
-themselves. Comparing values would not find such a call: a private key cannot be read, and the runs
-begin to differ only where its public half is sent, perhaps steps later.
+The checker must be able to repeat a program's steps, so it makes `os.urandom` repeatable. But
+OpenSSL and the like get random bytes directly from the operating system. Comparing values would not
+find such a call: a private key cannot be read, and two runs differ only once the public key is
+sent, perhaps steps later.
 
-So it is found by experiment. One run records what each call into compiled code returns. In further
-runs some of those functions are *pinned*: they return what was recorded. The fewest that make the
-runs agree are the cause, and that also shows that a stub for them would take effect.
+So the call is found by experiment. Each function that leads to compiled code is a *suspect*. One
+run records what the suspects return. In further runs some suspects are *pinned*: they return the
+recorded results. A minimal set whose pinning makes the runs agree is the cause. This also shows
+that stubs for those functions would take effect.
 """
 
 from __future__ import annotations
@@ -38,14 +40,14 @@ from roamcheck.nodes.values.identity import SCALARS
 
 from .runtime.frames import function_name, is_program_code, module_of
 
-MAX_SUSPECTS = 30  # each costs two runs of the program's whole history
+MAX_SUSPECTS = 30  # each suspect costs two runs of the program's whole history
 CONFIRMATIONS = 4  # runs that must agree, since a small draw may repeat by chance
-MAX_CONSTANT = 80  # characters, in a proposed stub
+MAX_CONSTANT = 80  # the most characters that a constant in a proposed stub may have
 COMPILED = (BuiltinFunctionType, MethodDescriptorType)
-CONSTANT = "lambda node, *_, value="  # begins a stub that always returns the same
+CONSTANT = "lambda node, *_, value="  # the start of a stub that returns a constant
 SUSPENDS = CO_COROUTINE | CO_ASYNC_GENERATOR | CO_GENERATOR
-# The stubs for `cryptography`, by the end of a function's name. "{0}" is its class or module, and
-# "{1}" its whole name.
+# Known stubs for `cryptography`, keyed by the end of a function's dotted name. In a stub, "{0}"
+# stands for the function's class or module, and "{1}" for its full name.
 KEY_BYTES = {"X25519": 32, "Ed25519": 32, "X448": 56, "Ed448": 57}
 CIPHERS = ("AESGCM", "AESGCMSIV", "AESCCM", "AESOCB3", "AESSIV")
 KNOWN_STUBS = {
@@ -62,7 +64,7 @@ KNOWN_STUBS = {
         "lambda node, curve, backend=None:"
         ' {0}.derive_private_key(1 + int.from_bytes(os.urandom(16), "big"), curve)'
     ),
-    # RSA has no way from bytes to a key. This one is drawn when the model is imported.
+    # An RSA key cannot be derived from bytes, so generate one key when the model is imported.
     "rsa.generate_private_key": CONSTANT + "{0}.generate_private_key(65537, 2048), **__: value",
     "ECPrivateKey.sign": (
         "lambda node, key, data, signature_algorithm,"
@@ -76,16 +78,16 @@ KNOWN_STUBS = {
 class Suspect:
     """A function that is compiled, or calls one that is."""
 
-    path: str  # as `stubs` would name it
+    path: str  # the function's key in a node's `stubs`
     definition: str  # its own dotted name, which differs if `path` is an alias
-    place: str  # of its first call, as in "at model.py:7"
-    results: list[Any] = field(default_factory=list)  # of the recorded run
+    place: str  # where it is first called, as in "at model.py:7"
+    results: list[Any] = field(default_factory=list)  # what it returned in the recorded run
     has_plain_arguments: bool = True
-    returns_count_of_bytes: bool = True  # as `os.urandom` does
+    returns_count_of_bytes: bool = True  # f(n) returns n bytes, as `os.urandom` does
 
     @property
     def name(self) -> str:
-        """Such as "X25519PrivateKey.generate"."""
+        """The last two parts of the dotted name, such as "X25519PrivateKey.generate"."""
         return ".".join(self.definition.split(".")[-2:])
 
     @property
@@ -96,7 +98,7 @@ class Suspect:
         """Return the source of a stub, if one is known or the results suggest one."""
         if self.known_stub:
             return self.known_stub.format(self.name.partition(".")[0], self.definition)
-        # What depends on an object, such as a signature, cannot be made up.
+        # A result that depends on an object, as a signature does on its key, cannot be made up.
         if not self.results or not self.has_plain_arguments:
             return None
         first = self.results[0]
@@ -152,7 +154,7 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
         try:
             with Stubs(kind, References(), stubs):
                 return run()
-        except ModelError:  # as when an earlier step fails with a pinned object that is used up
+        except ModelError:  # for example, a pinned object is used up and an earlier step fails
             return object()
 
     def agrees(pinned: Sequence[Suspect]) -> bool:
@@ -164,7 +166,7 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
     if not suspects:
         return []
     recorded = outcome({each.path: each.recording() for each in suspects})
-    # An object with state, such as a cipher, spoils any trial that pins it. So few come first.
+    # Try small sets first: pinning a stateful object, such as a cipher, spoils a trial.
     trials = [[each for each in suspects if each.known_stub]]
     trials += [[each] for each in suspects]
     trials += [suspects[:count] for count in range(2, len(suspects) + 1)]
@@ -176,7 +178,7 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
 
 
 def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
-    """Return the functions that can be stubbed and lead to a library's compiled code, in order."""
+    """Call `run`, and return the stubbable functions that led to a library's compiled code."""
     found: list[Suspect | None] = []
     visited = set()
 
@@ -195,7 +197,7 @@ def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
         sys.setprofile(previous if callable(previous) else None)
     suspects: dict[str, Suspect] = {}
     for suspect in filter(None, found):
-        with suppress(ModelError):  # as for a method of an immutable class
+        with suppress(ModelError):  # skip what cannot be stubbed, such as an immutable class
             Stubs(kind, References(), {suspect.path: suspect.pinned()})
             suspects.setdefault(suspect.path, suspect)
     return [suspect for path, suspect in suspects.items() if path not in kind.stubs]
@@ -205,14 +207,19 @@ def is_from_library(function: BuiltinFunctionType) -> bool:
     """Return whether a compiled function may be from outside Python and roamcheck."""
     owner = function.__self__
     if type(owner) is ModuleType:
-        # A compiled submodule may bear a standard name, such as "hmac", but is not imported by it.
+        # A library's compiled submodule may have a standard name, such as "hmac", but then
+        # `sys.modules` does not list it under that name.
         return sys.modules.get(owner.__name__) is not owner or not is_standard(owner)
     kind: Any = owner if issubclass(type(owner), type) else type(owner)
     return owner is None or not (is_standard(kind) or is_roamcheck(kind))
 
 
 def library_entry(kind: type[Node], frame: FrameType) -> Suspect | None:
-    """Return the outermost plain function of the library whose code runs in `frame`, if any."""
+    """Return the function through which the program entered the library running in `frame`.
+
+    The walk up the stack stops below a coroutine, generator or dunder method. Return None if there
+    is no such function.
+    """
     if origin_of(frame.f_globals) is not Origin.LIBRARY:
         return None
     package = top_level(module_of(frame))
@@ -220,7 +227,7 @@ def library_entry(kind: type[Node], frame: FrameType) -> Suspect | None:
     caller = frame
     while top_level(module_of(caller)) == package and caller.f_back is not None:
         code = caller.f_code
-        # To repeat the result of a coroutine or of `__init__` would not repeat what it does.
+        # Pinning the result of a coroutine or of `__init__` would not repeat its effects.
         if code.co_flags & SUSPENDS or code.co_name.startswith("__"):
             break
         entry, caller = caller, caller.f_back
@@ -231,12 +238,16 @@ def library_entry(kind: type[Node], frame: FrameType) -> Suspect | None:
 
 
 def compiled_function(kind: type[Node], caller: FrameType, function: Any) -> Suspect | None:
-    """Find a compiled function's name. It seldom knows its module, so follow the caller's names."""
+    """Return a `Suspect` for a compiled function, or None if its dotted name cannot be found.
+
+    A compiled function seldom knows its module, so this searches the names that `caller` uses.
+    """
     names = caller.f_code.co_names
     if any(caller.f_globals.get(name) is function for name in names):
         definition = exported_name(function)
         return called_by(kind, caller, definition, function) if definition else None
-    # The globals that the caller uses, what it imports, and the class of a method's object.
+    # The function may belong to a global that the caller uses, to a module that the caller imports,
+    # or to the class of the function's `__self__`.
     owners: list[Any] = [*map(caller.f_globals.get, names), *map(sys.modules.get, names)]
     owners += type(function.__self__).__mro__
     visited = set()
@@ -274,9 +285,10 @@ def exported_name(definition: Any) -> str | None:
 def called_by(
     kind: type[Node], caller: FrameType, definition: str, function: object = None
 ) -> Suspect:
-    """A stub reaches `from library import draw` only in the modules of the program's class.
+    """Return a `Suspect` whose path lets a stub intercept the call that `caller` makes.
 
-    In any other, it has to name that alias.
+    A stub for `library.draw` affects `from library import draw` only in the modules that define the
+    program's class and its bases. In any other module, the path must name the imported alias.
     """
     module = module_of(caller)
     path = definition
@@ -287,7 +299,7 @@ def called_by(
 
 
 def refusal(node: str, kind: type[Node], draws: Sequence[Suspect]) -> str:
-    """Name the calls, and give the lines that make them repeatable."""
+    """Return the error text, which names the unrepeatable calls and the stubs to add."""
     calls = " and ".join(f"{draw.name}() {draw.place}" for draw in draws)
     text = f"{node} calls {calls}, whose compiled code gives another result in each run"
     stubs = [draw.stub() for draw in draws]
@@ -296,7 +308,7 @@ def refusal(node: str, kind: type[Node], draws: Sequence[Suspect]) -> str:
         return f"{text}; add {paths} to {kind.__name__}.stubs, and draw from os.urandom instead"
     entries = (f'"{draw.path}": {stub}' for draw, stub in zip(draws, stubs, strict=True))
     place, assignment = "to", "stubs ="
-    if vars(kind)["_declared_stubs"]:  # inherited ones are kept anyway
+    if vars(kind)["_declared_stubs"]:  # inherited stubs are kept anyway
         place, assignment = "after the stubs of", "stubs |="
     lines = [f"{text}; add this line {place} class {kind.__name__}:"]
     lines.append(f"    {assignment} {{{', '.join(entries)}}}")

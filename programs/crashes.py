@@ -1,18 +1,18 @@
-"""A crash in the middle of a program's step: `atomic_handlers=False`, and the warning without it.
+"""Crash an asyncio program in the middle of a step, for `atomic_handlers=False`.
 
 A step may reply and then save, even with an `await` between the two, since `drain` need not
-suspend. `model/compiler/faults/cuts.py` asks for a *cut* call, and crashes the node afterwards.
-Where that call is cut is one of its choices: just before or just after any lasting effect.
+suspend. A real crash could come between them. So `model/compiler/faults/cuts.py` asks for a *cut*
+step, and crashes the node afterwards. The search tries each *moment* for the cut: just before or
+just after each lasting effect. Those effects are sends, disk writes and *notes* (messages to
+monitors).
 
-No exception could stop the step there. Tasks catch it, and it would enter `finally` blocks that no
-execution reaches. So the step runs to its usual end, and then all that can outlast it is put back:
-the attributes, globals, files and sends. The loop is not, but it never runs again.
+An exception cannot stop the step at that moment: tasks would catch it, and `finally` blocks would
+run, which a real crash skips. So the step runs to its end. Then its attributes, globals, files and
+sends are rolled back. The event loop is not rolled back, but it never runs again. Notes wait in
+`effects.sends`, and socket writes in the kernel's `outbox`, until the step ends.
 
-`effects.sends` has the *notes*, which are messages to monitors; what sockets write waits in the
-kernel's `outbox` until the step ends.
-
-Sockets, disks and notes enclose each lasting effect in the `around` of the step's watcher, which is
-a `Cutter` or a `LateSaves`.
+Each lasting effect runs inside the `around` method of the step's watcher. A `Cutter` chooses the
+moment. If steps are atomic, a `LateSaves` instead warns of a step that sends and then saves.
 """
 
 from __future__ import annotations
@@ -32,10 +32,12 @@ from .runtime.lasting import UNWATCHED, WATCHER, Effect, watched_by
 from .runtime.precision import precision_of
 from .savepoint import DataSavepoint, DurableValue, durable_values
 
-# A call has a limited number of choices. After each so many moments, a choice covers one more.
+# A step may make only a limited number of choices. So each time this many moments have passed, a
+# single choice covers one more moment than before.
 MOMENTS_PER_WIDENING = 16
-LOOP_FIELDS = ("disk", "draws", "globals", "failed")  # those that matter after a crash
-LATE_SAVE = "late save of {}"  # the kind of warning, by class of program
+# The attributes of the event loop that matter after a crash.
+LOOP_FIELDS = ("disk", "draws", "globals", "failed")
+LATE_SAVE = "late save of {}"  # the key of the warning, one per program class
 JOINT_ASSIGNMENTS = (
     "no crash of {} separates two changes of durable attributes, unless a send, note or disk write"
     " does"
@@ -43,7 +45,7 @@ JOINT_ASSIGNMENTS = (
 
 
 class Moment:
-    """All that a crash would leave of a running program."""
+    """A snapshot of everything that would outlast a crash at one point of a step."""
 
     def __init__(self, program: Any, effects: Effects, text: str) -> None:
         self.program = program
@@ -71,19 +73,19 @@ class Moment:
         return DataSavepoint((self.program, files, loop.globals, containers, loop.failed))
 
     def restore(self) -> None:
-        """Put the program's data back. Refuse a durable attribute that cannot be."""
+        """Roll the program's data back. End the check if a durable attribute cannot be restored."""
         fields = vars(self.program._loop)
         references = self.effects.references
         with references.globals.applied(None):
-            # Nothing may be freed by this, since its finalizer would run after the crash.
+            # The rollback must free nothing, since a finalizer would then run after the crash.
             kept = self.save_data(), self.savepoint, {**fields}
-            # Kept alive, but outside the state.
+            # Keep these objects alive, outside the program's state.
             COPIES.hold(self.program).earlier_lives.append(kept)
             self.savepoint.roll_back()
-            for name in LOOP_FIELDS:  # also drops what came later, such as a first disk
+            for name in LOOP_FIELDS:  # also drops fields added later, such as a new disk
                 fields.pop(name, None)
-            # Nothing reads `is_cut`. It only makes this state differ from that of any running
-            # program, which could otherwise be restored by repeating this call.
+            # Nothing reads `is_cut`. It keeps this state from equalling that of a running program,
+            # which the search might otherwise restore by replaying this cut step.
             fields.update(self.fields, is_cut=True)
         for name, value in durable_values(self.program, references).items():
             if not (value.is_readable and value.equals(self.durable[name])):
@@ -94,20 +96,20 @@ class Moment:
 
 
 class Cutter:
-    """Chooses the moment at which one call is cut."""
+    """Chooses the moment within one step at which the program crashes."""
 
     def __init__(self, program: Any, effects: Effects) -> None:
         self.program = program
         self.effects = effects
         self.moment: Moment | None = None
         self.is_in_effect = False
-        self.passed = 0  # moments
-        self.decided = 0  # the moments that the choices so far cover
-        self.chosen = 0  # the number of the moment, from 1
+        self.passed = 0  # the number of moments so far
+        self.decided = 0  # the number of moments that the choices so far cover
+        self.chosen = 0  # the moment of the crash, counted from 1; 0 if none is chosen yet
 
     @contextmanager
     def around(self, effect: Effect) -> Iterator[None]:
-        """Offer a crash just before and just after an effect. A nested one is part of the outer."""
+        """Offer a crash just before and after an effect, unless it is nested in another effect."""
         if self.is_in_effect:
             yield
             return
@@ -120,11 +122,11 @@ class Cutter:
         self.pass_moment(f"after its {effect}")
 
     def pass_moment(self, text: str) -> None:
-        """Count a moment at which a crash could come, and save the program if it is chosen.
+        """Count a moment at which a crash could come, and snapshot the program if it is chosen.
 
-        The number of moments is not known in advance. So each choice covers the next `width` of
-        them: 0 takes none, and n the nth. The width grows, since a call may make only so many
-        choices.
+        The number of moments is not known in advance, so each choice covers the next `width`
+        moments. Option 0 means no crash among them, and option n a crash at the nth. `width` grows,
+        since the number of choices per step is limited.
         """
         effects = self.effects
         if not self.chosen and self.passed == self.decided:
@@ -156,7 +158,7 @@ class LateSaves:
         self.effects = effects
         self.option = option  # the setting that would try such crashes, for the advice
         self.sent_at: str | None = None  # the line of the first send
-        self.durable: dict[str, DurableValue] = {}  # at that send
+        self.durable: dict[str, DurableValue] = {}  # the durable attributes at the first send
 
     @contextmanager
     def around(self, effect: Effect) -> Iterator[None]:
@@ -171,7 +173,7 @@ class LateSaves:
 
     @contextmanager
     def watching(self) -> Iterator[None]:
-        """Watch a step. Assignments report nothing, so durable ones are compared at its end."""
+        """Watch a step. Assignments have no hook, so compare the durable attributes at its end."""
         with watched_by(self):
             yield
         if self.durable:
@@ -195,22 +197,22 @@ class LateSaves:
 
 
 def crash_watch(program: Any, effects: Effects) -> AbstractContextManager[None]:
-    """Return a context that undoes the end of a cut step, or else warns of late saves.
+    """Return a context that rolls a cut step back to its crash, or else warns of late saves.
 
-    It must be the step's innermost one, since it needs the program's globals and hashes in place.
+    It must be the step's innermost context, since it needs the program's globals and hashes.
     """
     if isinstance(cutter := WATCHER.value, Cutter):
         return cutter.watching()
-    # Only a node that may crash, but not within a step, has an entry.
+    # `missing_options` lists only the nodes that may crash, but never within a step.
     option = precision_of(effects).surroundings.missing_options.get(effects.name)
     return UNWATCHED if option is None else LateSaves(program, effects, option).watching()
 
 
 def run_cut_step(effects: Effects, node: Any, handle: Callable[[], bool]) -> bool:
-    """Call `handle`. If its choices cut it, the sends are those until then, and a `Cut`.
+    """Run a step that a crash may cut short, and return the result of `handle`, which runs it.
 
-    `handle` runs the whole step. The final `Cut` tells the model that the node has crashed, and
-    where.
+    If the step is cut, only the sends before the crash are kept. A final `Cut` among the sends
+    tells the model that the node has crashed, and where.
     """
     if type(node).durable:
         precision_of(effects).assume(effects.name, JOINT_ASSIGNMENTS)  # for the verdict to list

@@ -1,16 +1,18 @@
-"""The digests by which stored traces know the states of a program.
+"""Compute the hashes by which a stored trace identifies the states of an asyncio program.
 
-A state's form spells out the classes and fields of the loop, the sockets and the disk. If a file
-had the form's hash, then none of these could ever be renamed. So files have two summaries instead:
+The search represents a state as a *form*: a tuple of *records*, one per object, whose values are
+*terms*. A form names the classes and fields of our event loop, sockets and disk (the *runtime*). If
+trace files stored the form's hash, none of those could ever be renamed. So they store two
+summaries:
 
-* The portable one has the program's attributes, and is the same in every version of Python.
-* The detailed one adds the variables of the user's coroutines, the user's globals, and the written
-  data. It tells whether an edited model still behaves alike, and orders the outcomes of a step.
+* The portable summary covers the program's attributes, and is the same in every version of Python.
+* The detailed summary adds the variables of the user's coroutines, the user's globals, and the
+  contents of written files. It shows whether an edited model still behaves alike, and gives the
+  outcomes of a step an order.
 
-Invariant: neither has a name that is defined in this package. An object of the runtime is reduced
-to a fixed `Label`, or to nothing.
-
-The inherited `term` summarizes a term of a form, and calls `label` and `record` for what it meets.
+Neither summary may contain a name defined in this package. An object of the runtime is reduced to a
+fixed `Label`, or to nothing. The inherited method `term` walks a form, and calls `label` and
+`record`.
 """
 
 from __future__ import annotations
@@ -43,12 +45,14 @@ LABELS: dict[type, Label] = {
     stand_ins.Timestamp: Label.TIMESTAMP,
     stand_ins.IntTimestamp: Label.INT_TIMESTAMP,
 }
-# The runtime's subclass of a class from one of these modules has the name of that class as label.
+# If the runtime subclasses a class from these modules, the base class's name is the label.
 IMITATED_MODULES = ("_asyncio", "_pyio", "sqlite3")
-STORED_SETTINGS = 5  # the first fields of `Settings`; further ones are left out
-STORED_ATTRIBUTES = dict(zip(OWN_ATTRIBUTES, PROGRAM_FIELDS, strict=False))  # likewise
+STORED_SETTINGS = 5  # only this many leading fields of `Settings` enter a digest
+# The stored name of each of `Program`'s own attributes. Attributes beyond `PROGRAM_FIELDS` are left
+# out.
+STORED_ATTRIBUTES = dict(zip(OWN_ATTRIBUTES, PROGRAM_FIELDS, strict=False))
 SQLITE_MAGIC = b"SQLite format 3\0"
-SQLITE_HEADER = 100  # bytes, among which is the version of the library
+SQLITE_HEADER = 100  # the header's length in bytes; it includes the library's version
 
 
 class ProgramSummarizer(Summarizer):
@@ -56,7 +60,7 @@ class ProgramSummarizer(Summarizer):
 
     @override
     def label(self, name: str) -> str:
-        """Return what stands for the class, function or constant that a form calls `name`."""
+        """Return the stable label of the class, function or constant that a form calls `name`."""
         item = self.references.resolve(name)
         if not is_runtime(item):
             return super().label(name)
@@ -65,7 +69,7 @@ class ProgramSummarizer(Summarizer):
                 return LABELS[item].value
             if (base := item.__bases__[-1]).__module__ in IMITATED_MODULES:
                 return str(vars(item).get("_stored_label", base.__name__))
-        # Releases up to 0.4 had a private name here, so this digest cannot match one of theirs.
+        # Releases up to 0.4 stored a private name here, so this digest cannot match their digests.
         self.is_as_released = False
         return ""
 
@@ -79,7 +83,7 @@ class ProgramSummarizer(Summarizer):
         elif is_runtime(kind):
             return self.label(name)
         elif is_program_class(kind):
-            # `Program`'s own attributes get the file format's names, or are dropped if it has none.
+            # Rename `Program`'s own attributes to their stored names, and drop those without one.
             stored = {
                 STORED_ATTRIBUTES.get(attribute, attribute): value
                 for attribute, value in zip(names, values, strict=True)
@@ -92,7 +96,10 @@ class ProgramSummarizer(Summarizer):
         return super().record((style, name, content, names, values), depth)
 
     def with_sorted_classes(self, term: Term) -> Term:
-        """Classes hash by address, so redis-py's `tuple(set(errors))` differs between processes."""
+        """Sort `term` if it is a tuple of classes, and otherwise return it unchanged.
+
+        Classes hash by address, so redis-py's `tuple(set(errors))` differs between processes.
+        """
         if type(term) is tuple and term[0] == TUPLE and all(map(self.is_class, term[1])):
             return TUPLE, tuple(sorted(term[1]))
         return term
@@ -107,13 +114,14 @@ class DetailedSummarizer(ProgramSummarizer):
 
     @override
     def summary(self) -> str:
-        # The order and the number of the records depend on how the runtime is arranged.
+        # Sort and deduplicate, since the order and number of records depend on the runtime's
+        # layout.
         details = {digest(part) for record in self.form[1:] for part in self.details(record)}
         return digest((super().summary(), *sorted(details)))
 
     @override
     def record(self, record: Record, depth: int) -> Term:
-        """Leave out a library's objects, whose caches depend on what the process has run before."""
+        """Summarize one object. Omit a library's object, whose caches depend on earlier runs."""
         if is_of_library(self.references.resolve(record[1])):
             return ""
         return super().record(record, depth)
@@ -138,14 +146,15 @@ class DetailedSummarizer(ProgramSummarizer):
                             yield key.partition(".")[2], self.term(value, MAX_DEPTH)
 
     def runs_user_code(self, content: tuple[Term, ...]) -> bool:
-        """Return whether the first function among a frame's parts, its own, is the user's."""
+        """Return whether a frame runs the user's code. The first function in `content` decides."""
         for part in content:
             if type(part) is tuple and part[0] == REFERENCE:
                 function = self.references.resolve(part[1])
                 return type(function) is FunctionType and is_user_code(function)
             for _, name, closure, *_ in self.linked_records((part,)):
                 if self.references.resolve(name) is FunctionType:
-                    # A closure begins with its code, whose name has "module:" only in a library.
+                    # A closure's first part names its code. Only a library's has a "module:"
+                    # prefix.
                     return ":" not in closure[0][1]
         return False
 

@@ -1,10 +1,15 @@
-"""A `holds` says nothing about what the search never does, so a verdict names what was left out.
+"""Detect real behaviour of asyncio programs that a search left out, so the verdict can list it.
 
-A list of every gap would go unread. These functions observe whether a program touches one. The
-simpler gaps call `Precision.assume` where they arise; docs/reference/programs.md lists them all.
+Such an omission is a *gap*: a verdict of `holds` says nothing about it. A list of every gap would
+go unread, so the functions here record only the gaps that a program actually meets:
 
-In an assumption, "{}" stands for the node. The model starts all programs before any segment
-arrives, which may hide the failure of a client that comes too early.
+* The model never garbage-collects an unreferenced task.
+* It may try only one iteration order of a set.
+* It starts all programs before any *segment* (a message between sockets) arrives. That may hide the
+  failure of a client that *dials* (connects) too early.
+
+Each gap becomes an assumption, a sentence in which "{}" stands for the node. Code elsewhere calls
+`Precision.assume` directly for simpler gaps. docs/reference/programs.md lists them all.
 """
 
 from __future__ import annotations
@@ -25,7 +30,7 @@ if TYPE_CHECKING:
 
 
 class FirstAnswer(NamedTuple):
-    """The answer to a program's dial, before it has heard anything else from that peer."""
+    """A peer's answer to a program's dial, when the program had not yet heard from that peer."""
 
     node: str
     peer: str
@@ -34,20 +39,20 @@ class FirstAnswer(NamedTuple):
 
 
 def note_state(definition: NodeDefinition, program: Any) -> None:
-    """Record the gaps that show in the state of a program, which has just been frozen."""
+    """Record the gaps that show in a program's state, just after its snapshot was taken."""
     note_unreferenced_tasks(program)
-    # Freezing has met a set of several members, whose real order could be another.
+    # The snapshot met a set with several members, which a real run might iterate in another order.
     if (hashes := definition.references.hashes) and hashes.has_met_order:
         precision_of(definition).assume(definition.name, ONE_ORDER)
 
 
 def note_unreferenced_tasks(program: Any) -> None:
-    """Name each waiting task that only weak references and its own cycle keep alive.
+    """Add an assumption for each unfinished task that the garbage collector could really free.
 
-    asyncio's set of tasks is weak, and so is a stream's reference to its reader. The checker holds
-    every task, since the moment of a collection is no part of the state.
+    asyncio refers to tasks only weakly, as a stream does to its reader. The checker keeps every
+    task alive, since the moment of a collection is not part of the state.
     """
-    # Begin with all its tasks, by address, and strike out those that the program refers to.
+    # Begin with all of the program's tasks, and remove each task that the program refers to.
     tasks = {**COPIES.tasks_of(program)}
     for value in reachable(program):
         tasks.pop(id(value), None)
@@ -66,10 +71,10 @@ def task_name(task: asyncio.Task[Any]) -> str:
 
 
 def note_first_answer(program: Any, peer: str, segment: object) -> None:
-    """Record what became of a dial or datagram that may have preceded its receiver's start.
+    """Record the outcome of a dial or datagram that may have arrived before its receiver started.
 
-    `program` is about to receive `segment`. Once it has heard from a peer, that peer has certainly
-    started, and nothing more is recorded. A refusal or a timeout is no such proof.
+    `program` is about to receive `segment`. Once the program has heard from a peer, that peer has
+    certainly started, and nothing more is recorded. A refusal or a timeout does not prove a start.
     """
     known = COPIES.hold(program).known_peers  # kept beside the program, outside its state
     if peer in known or not isinstance(segment, Segment):
@@ -86,16 +91,19 @@ def note_first_answer(program: Any, peer: str, segment: object) -> None:
 
 
 def awaits_start(program: Any, peer: str) -> bool:
-    """Return whether a program that gets a segment from `peer` may have waited for a late port."""
+    """Return whether a program may have been waiting for `peer` to open a port.
+
+    That is so if it has a pending dial, or has sent `peer` a datagram and not yet heard from it.
+    """
     remains = COPIES.hold(program)
     return bool(program._loop.kernel.dials) or peer in remains.asked_peers - remains.known_peers
 
 
 def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[str, str]]:
-    """Yield an assumption, and the node, for each first datagram that never came too early.
+    """Yield (assumption, node) for each first datagram of `node` that never arrived too early.
 
-    Both sets hold (sender, receiver, destination). An early datagram has found no socket in some
-    execution, so that case was checked.
+    A datagram is *early* if it found no socket in some execution, so that case was checked. `sent`
+    and `early` hold (sender, receiver, destination).
     """
     sent = {each for build in builds for each in build.first_datagrams}
     early = {each for build in builds for each in build.early_datagrams}
@@ -105,7 +113,7 @@ def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[
 
 
 def start_orders(answers: Collection[FirstAnswer]) -> Iterator[tuple[str, str]]:
-    """Yield an assumption, and its node, for each first dial that no execution has seen refused."""
+    """Yield (assumption, node) for each first dial that was not refused in any execution."""
     refused = {(each.node, each.peer, each.port) for each in answers if each.is_refusal}
     for node, peer, port, _ in sorted(answers):
         if refused.isdisjoint({(node, peer, port), (node, peer, 0)}):

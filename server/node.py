@@ -1,4 +1,8 @@
-"""A running node: its sockets and the driver's commands, as far as both transports share them."""
+"""The base class of a node that runs on real sockets, shared by `LinkNode` and `TcpNode`.
+
+The node accepts connections, queues its peers' messages, and obeys the *driver*: the process that
+directs a test run and decides on its moves and faults. A served node may also run without a driver.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +20,11 @@ from .auth import dial
 from .event_loop import NodeLoop
 from .wire import ERROR_PREFIX, Connection, Link, error_text, json_line
 
-MAX_JITTER = 0.01  # seconds; the added latency that lets faults catch messages in flight
+# The most random latency to add, in seconds, so that faults can catch messages in flight.
+MAX_JITTER = 0.01
 DRIVER = "(driver)"  # the name in the driver's greeting
-MAX_BACKLOG = 10_000  # messages of one peer, above which a busy node stops reading from it
+# A busy node stops reading from a peer once this many of the peer's messages are queued.
+MAX_BACKLOG = 10_000
 ACK_PREFIX = b'{"took":'
 WELCOME_PREFIX = b'{"welcome":'
 CONTROL_PREFIXES = ACK_PREFIX, WELCOME_PREFIX, ERROR_PREFIX
@@ -98,15 +104,15 @@ class SocketNode(NodeLoop):
                     link.on_ack(count)
                 elif line.startswith(ERROR_PREFIX) and self.driver is None:
                     self.warn(f"{wire.peer} reports: {error_text(line)}")
-        finally:  # the lines before a malformed one count
+        finally:  # handle the lines that came before a malformed line
             self.wake()
         self.limit_inbox(wire, link)
 
     def limit_inbox(self, wire: Connection, link: Link) -> None:
-        """Slow a fast sender down, and reject one whose messages pile up although there is time.
+        """Pause reading from a fast sender, or reject it if too many messages are deferred.
 
-        `has_backlog` means that the node is behind with its input. Otherwise, a long inbox consists
-        of messages that the node defers.
+        If `has_backlog` is set, the node is merely behind with its input. Otherwise, a long inbox
+        consists of messages that the node defers.
         """
         if self.has_backlog and not self.has_raised and len(link.inbox) > MAX_BACKLOG:
             wire.transport.pause_reading()
@@ -118,7 +124,7 @@ class SocketNode(NodeLoop):
             link.inbox.clear()
 
     def report_rejection(self, wire: Connection, reason: str) -> None:
-        """Report a closed connection. Losing one between the nodes of a run ends the command."""
+        """Report a rejected connection. In a driven run, rejecting a peer is a fatal error."""
         if self.driver is not None and wire.peer in self.layout.nodes:
             self.notify_driver(failed=f"{self.name} disconnected {wire.peer}: {reason}")
         elif wire is not self.driver:
@@ -156,7 +162,7 @@ class SocketNode(NodeLoop):
         return wire
 
     def greet(self, wire: Connection, other: str) -> None:
-        """Make a socket that this node has opened its link to `other`."""
+        """Send the greeting on a socket that this node has dialled, and adopt it for `other`."""
         wire.peer = other
         wire.send_line(json_line({"hello": self.name, "run": self.run}))
         self.closed_peers.discard(other)
@@ -204,7 +210,10 @@ class SocketNode(NodeLoop):
         self.collects_log = True
 
     def execute_command(self, wire: Connection, arguments: Any) -> None:
-        """Call `on_<do>` and send its result. Parameter names are keys of the control protocol."""
+        """Run a driver's command, `{"do": NAME, ...}`, by calling `on_NAME`, and send the result.
+
+        The other keys become keyword arguments, so parameter names are part of the protocol.
+        """
         do = arguments.pop("do", "") if isinstance(arguments, dict) else ""
         if not hasattr(self, f"on_{do}"):
             raise ValueError(f"unknown command {show(do)}")
@@ -294,7 +303,7 @@ class SocketNode(NodeLoop):
         }
 
     def on_end(self, is_complete: bool = True) -> str:
-        """Pause the node and return its log. One without an `end` line counts as a prefix."""
+        """Pause the node and return its log. An `end` line marks the log as complete."""
         self.is_paused = True
         if is_complete:
             self.record({"do": "end"})

@@ -1,4 +1,4 @@
-"""Start one process per node. Each exits when its parent does, even after SIGKILL."""
+"""Start a process for each node of a run. Each exits when its parent ends, even by SIGKILL."""
 
 from __future__ import annotations
 

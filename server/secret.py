@@ -1,4 +1,7 @@
-"""Read the shared secret. It is never an argument, which other users could see in `ps`."""
+"""Read the secret with which nodes authenticate their connections.
+
+The secret is never a command-line argument, which other users could see in `ps`.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +18,17 @@ MAX_BYTES = 4096
 
 
 def read_secret(path: str | Path | None = None) -> bytes | None:
-    """Return the secret in a file, else that in the environment, else None. Raises UsageError.
+    """Return the secret from the file, else from the environment, else None. Raises UsageError.
 
-    Surrounding whitespace is not part of it. An empty variable is an error, so that a mistake in a
-    script does not turn authentication off.
+    Surrounding whitespace is stripped. An empty variable is an error, so that a mistake in a script
+    does not turn authentication off.
     """
     if path is not None:
         source = printable(str(path))
         try:
             with Path(path).open("rb") as file:
                 data = file.read(MAX_BYTES + 1)
-        except OSError as error:  # without the path, which may be the secret, given by mistake
+        except OSError as error:  # omit the path: the user may have passed the secret itself
             raise UsageError(f"cannot read the secret file: {error.strerror}") from None
     elif VARIABLE in os.environ:
         source = VARIABLE

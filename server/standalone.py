@@ -1,4 +1,7 @@
-"""Dial and hang up for a node that `serve` runs, until a driver takes over."""
+"""Open and close the connections of a node that the `serve` command runs on its own.
+
+This stops when a *driver*, the process that directs a test run, connects and takes over the links.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,17 @@ from .peers_file import Address, format_address
 from .tcp_node import TcpNode
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
 
-CONNECT_TIMEOUT = 5  # seconds, as are the following
+CONNECT_TIMEOUT = 5  # these four constants are in seconds
 RETRY_INTERVAL = 0.2
 MAX_RETRY_INTERVAL = 1.0
 POLL_INTERVAL = 0.005
 
 
 async def manage_links(node: SocketNode, addresses: Mapping[str, Address]) -> None:
-    """Keep up the initial links to nodes listed before this one, and serve its requests."""
+    """Keep the node's initial links connected, and carry out its `Open` and `Close` requests.
+
+    The node dials only the neighbours that come before it in `addresses`.
+    """
     names = [*addresses]
     peers = filter(node.node.state.linked, names[: names.index(node.name)])
     await asyncio.gather(
@@ -71,7 +77,7 @@ async def maintain_link(node: SocketNode, peer: str, address: Address) -> None:
 
 
 async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
-    """Adopt a socket if the peer welcomes it. A peer that closed the link on purpose does not."""
+    """Make `wire` the link to `peer`, unless the peer refuses, having closed it on purpose."""
 
     def on_reply(wire: Connection, lines: list[bytes]) -> None:
         """Report the peer's error, or adopt the socket if it is welcome and still needed."""
@@ -126,7 +132,10 @@ async def connect_all(
 
 
 async def serve_first_over_tcp(node: TcpNode, addresses: Mapping[str, Address]) -> bool:
-    """As `serve_first`, by the rules for TCP connections."""
+    """Carry out a TCP node's first `Open` or `Close` request.
+
+    Return False if a peer is unreachable, or a link to close has not been connected yet.
+    """
     planned = node.table.serve(node.name, unreachable=())[0]
     if any(awaits_socket(node, peer) for peer, *_ in planned.severed if peer in addresses):
         return False  # what was sent before `Close` must arrive
@@ -146,11 +155,10 @@ async def serve_first_over_tcp(node: TcpNode, addresses: Mapping[str, Address]) 
 
 
 async def serve_first(node: SocketNode, addresses: Mapping[str, Address]) -> bool:
-    """Serve the first `Open` and `Close` request. Return False if a peer could not be reached.
+    """Carry out the node's first `Open` or `Close` request.
 
-    It plans the change as if all peers were reachable, dials, and applies what succeeded. `serve`
-    returns a request's link changes and the rest of the queue. Also returns False, to be retried,
-    if a link to close has not been connected yet.
+    Plan the change as if all peers were reachable, dial them, and apply what succeeded. Return
+    False if a peer is unreachable, or a link to close has not been connected yet.
     """
     planned, _ = serve(node.name, node.requests, node.node.state.links, down=())
     if any(awaits_socket(node, peer) for _, peer in planned.falls if peer in addresses):

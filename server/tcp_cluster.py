@@ -1,4 +1,8 @@
-"""Apply moves, faults and link requests over `transport="tcp"`."""
+"""Apply a test run's moves, faults and link requests to running nodes with `transport="tcp"`.
+
+This code runs in the driver, the process that directs the run. The driver also decides when each
+node *notices* that a connection has ended, that is, when the node gets `link_down`.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,13 @@ from roamcheck.model.runtime.moves import RuntimeMove
 
 from .cluster import Cluster
 
-# By default, half of the ends notice late, so that a reconnect can overtake them on any machine:
-# when nothing else is left to do, or after this many seconds.
+# By default, a node notices an ended connection late half of the time: after this many seconds, or
+# when nothing else is left to do. So a reconnect can come first, however fast the machine is.
 LATE_DETECTION = 0.25
 
 
 class TcpCluster(Cluster):
-    """The running nodes of a network whose links are connections, each of which ends for good."""
+    """The driver's handle on nodes that are linked by TCP connections, which never reopen."""
 
     view_class = TcpEnvironment
     view: TcpEnvironment
@@ -41,8 +45,8 @@ class TcpCluster(Cluster):
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
         """Return whether the nodes are idle and have noticed every ended connection.
 
-        If only such detections remain (`withheld`) and their delay was not set by the user, one
-        node is told to notice now.
+        If the only work left is to notice such ends (`withheld`), tell one node to notice now,
+        unless the user has set `detection_delay`.
         """
         if not await super().is_quiescent(reports):
             return False
@@ -62,7 +66,7 @@ class TcpCluster(Cluster):
         return is_done
 
     def has_request(self, node: str) -> bool:
-        """Return whether the node has a request, or a connection of which it has yet to learn."""
+        """Return whether the node has a link request, or has yet to learn of a connection."""
         return bool(self.view.table.requests(node) or self.view.table.unaware_of(node))
 
     def request_plans(self, node: str) -> list[Plan]:
@@ -73,7 +77,10 @@ class TcpCluster(Cluster):
         return any(call.handler == "open_failed" for call in calls)
 
     async def relink(self, node: str) -> bool:
-        """Serve a node's first request, or tell it of a connection. Return False if neither."""
+        """Carry out a node's first link request, or tell the node of a new connection.
+
+        Return False if neither is possible.
+        """
         table = self.view.table
         await self.nodes[node].request("hold")  # its queue is now up to date
         requested = [peer for request in table.requests(node)[:1] for peer in peers_of(request)]
@@ -96,7 +103,10 @@ class TcpCluster(Cluster):
         return is_done
 
     async def apply_change(self, change: Change, actor: str, action: str) -> bool:
-        """End and open a change's connections, or inject its messages; return if all accepted."""
+        """End and open the connections that `change` names, or else inject its messages.
+
+        Return False if the change is impossible or a node defers an injected message.
+        """
         if change.tells:
             return await self.send_parts(self.split(change), actor, action)
         table = self.view.table
@@ -125,7 +135,7 @@ class TcpCluster(Cluster):
                 for name, own in calls.items()
             )
         )
-        await self.broadcast("go", held - calls.keys())  # the others have resumed
+        await self.broadcast("go", held - calls.keys())  # "relink" has resumed the rest
         return bool(options)
 
     async def change_sockets(self, plan: Plan) -> None:

@@ -1,10 +1,13 @@
-"""A node over `transport="tcp"`: one socket per connection, of which a peer may have several.
+"""Run a node with `transport="tcp"`, which may have several connections to the same peer.
 
-A connection ends with a half-close. The other end reads up to the end of file and then gets
-`link_down`. After a fault, it first drops a random suffix of what it has not handled yet.
+Each connection is one socket, and ends with a half-close. The other node reads up to the end of
+file, and then gets `link_down`. If a fault ended the connection, that node first drops a random
+suffix of its unhandled messages.
 
-A `ConnectionTable` decides what opens and closes: the driver's, or else the node's own. A new
-socket has a negative number, and is not read, until a `LinkCall` tells the node of it.
+A `ConnectionTable` decides what opens and closes. The *driver*, the process that directs a test
+run, keeps that table. A node without a driver keeps its own. A new socket has a provisional
+negative number, and is not polled until a `LinkCall` (a call of a handler such as `link_up`)
+announces it.
 """
 
 from __future__ import annotations
@@ -23,14 +26,14 @@ from .wire import Connection, LineCodec, Link
 
 
 class TcpLink(Link):
-    """A node's end of one connection. It has no acknowledgements, since nothing is returned."""
+    """A node's end of one connection. It needs no acks, as lost messages are never handed back."""
 
     number: int
-    is_dialled = False  # by this node, without a driver
-    has_ended = False  # sends vanish
+    is_dialled = False  # this node opened the connection, without a driver
+    has_ended = False  # further sends are discarded
     is_drained = False  # the end of file has arrived
     is_broken = False  # a suffix of the inbox is yet to be dropped
-    is_withheld = False  # the node may not notice the end yet
+    is_withheld = False  # `link_down` is held back for now
 
     def send(self, message: Any, codec: LineCodec) -> None:
         if self.wire is None:  # an initial link that has not been dialled yet
@@ -53,8 +56,8 @@ class TcpNode(SocketNode):
 
     def reset(self, initial: int, seed: str = "", loses: float = 0.0, delay: float = 0.0) -> None:
         super().reset(initial, seed, loses, delay)
-        self.table = ConnectionTable(self.layout, self.config.initial[initial])  # until a driver
-        # Oldest first, until `link_down`.
+        self.table = ConnectionTable(self.layout, self.config.initial[initial])  # unless driven
+        # The connections, oldest first. Each stays until the node gets its `link_down`.
         self.connections = [TcpLink(peer, 0) for peer in sorted(self.node.ends)]
         self.links.update((link.peer, link) for link in self.connections)
 
@@ -104,9 +107,10 @@ class TcpNode(SocketNode):
             link.wire.ignore_input()
 
     def relink(self, calls: Sequence[LinkCall], moves: str = "") -> None:
-        """Number and drop the sockets that the calls name, then make the calls in one step.
+        """Call the link handlers in `calls`, such as `link_up` and `link_down`, as one step.
 
-        `moves` names the node's own move or request, if that is the cause.
+        First give new sockets their final numbers, and drop the ended sockets. `moves` names the
+        node's own move or request, if that caused the calls.
         """
         for call in calls:
             peer = call.arguments[0]
@@ -121,7 +125,10 @@ class TcpNode(SocketNode):
         self.apply(self.node.relink(calls, moves))
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
-        """Also drop all connections in a crash. Without a driver, announce a new socket."""
+        """Apply this node's part in a move. Return False if it defers an injected message.
+
+        A crash drops all connections. Without a driver, `change.opens` announces a new socket.
+        """
         if isinstance(change, Crash):
             for link in [*self.connections]:
                 self.abandon(link)
@@ -142,7 +149,10 @@ class TcpNode(SocketNode):
         return bool(self.table.requests(self.name))
 
     def end_surplus(self, peer: str) -> None:
-        """End the peer's oldest connection if a new one exceeds its limit: it has given that up."""
+        """End the oldest connection that `peer` opened, if it now has more than the model allows.
+
+        The peer obeys that limit, so it must have given the old connection up.
+        """
         live = [link for link in self.connections if link.peer == peer and not link.has_ended]
         accepted = [link for link in live if not link.is_dialled]
         if len(accepted) > self.layout.connections:
@@ -150,7 +160,10 @@ class TcpNode(SocketNode):
             self.table.hang_up(self.name, peer, accepted[0].number)
 
     def follow(self, plan: Plan, moves: str) -> None:
-        """Carry out a plan of the node's own table, whose new sockets are attached."""
+        """Commit a plan of the node's own `ConnectionTable`, and call the link handlers in it.
+
+        The plan's new sockets must already be attached.
+        """
         self.table.commit(plan)
         for peer, other, number, _ in plan.severed:  # nothing else would free the peer's number
             self.table.release(peer, other, number)
@@ -168,7 +181,7 @@ class TcpNode(SocketNode):
     # ---- Reading ---------------------------------------------------------------------------------
 
     def poll_links(self) -> bool:
-        """Give each connection and the node's own inbox a turn; return whether any was used."""
+        """Poll each connection and the messages to self once. Return whether anything happened."""
         handled = sum(self.poll(link) for link in [*self.connections] if link.number >= 0)
         return self.deliver_next(self.link(self.name)) or handled > 0
 
@@ -210,7 +223,7 @@ class TcpNode(SocketNode):
     # ---- Commands of the driver ------------------------------------------------------------------
 
     def on_relink(self, calls: Sequence[Any], moves: str) -> None:
-        """Make these `LinkCall`s, and resume. `moves` is as for `relink`."""
+        """Resume, and make these `LinkCall`s. `moves` names the node's move that caused them."""
         self.is_paused = False
         self.catching(self.relink, [LinkCall(*call) for call in calls], moves)
         self.wake()

@@ -1,4 +1,7 @@
-"""JSON Lines over TCP, and links with cumulative acknowledgements."""
+"""Carry the messages of running nodes over TCP, as lines of JSON.
+
+A `Connection` wraps one socket. A `Link` keeps each sent message until the peer acknowledges it.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ MAX_LINE_BYTES = 1 << 26
 MAX_UNSENT_BYTES = 1 << 27  # per connection, when the peer does not read
 MAX_QUEUED_MESSAGES = 100_000  # per link and direction
 MAX_REASON_LENGTH = 300
-LINGER_SECONDS = 10  # for a rejected peer to read its error
+LINGER_SECONDS = 10  # how long a rejected peer has to read the error
 ERROR_PREFIX = b'{"$error":'  # no encoded message begins like this
 MAX_CACHED_LINES = 5_000
 MAX_CACHED_LINE_BYTES = 1 << 16
@@ -56,7 +59,7 @@ class Connection(asyncio.Protocol):
             transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def data_received(self, data: bytes) -> None:
-        """Pass complete lines on, in pieces small enough that an overlong line is detected."""
+        """Pass complete lines to `on_lines`, and reject the peer if a line is too long."""
         # After a rejection, input is read only to be discarded.
         if self.is_rejected:
             return
@@ -175,7 +178,9 @@ class LineCodec:
     def __init__(
         self, encode: Callable[[Any], Any], decode: Callable[[Any], Any], key: Callable[[Any], Any]
     ) -> None:
-        """`encode` and `decode` convert to and from JSON data; `key` gives a cache key."""
+        """`encode` turns a message into JSON data, `decode` does the reverse, and `key` gives a
+        message's cache key.
+        """
         self.encode = encode
         self.decode = decode
         self.key = key
@@ -211,12 +216,12 @@ class Link:
         self.up = True  # False from a disconnect until the node detects it
         self.unacknowledged = deque[Any]()
         self.sent = 0
-        self.acknowledged = 0  # of those sent
-        self.delivered = 0  # of the peer's messages
+        self.acknowledged = 0  # how many of the sent messages the peer has consumed
+        self.delivered = 0  # how many of the peer's messages have been consumed
         self.last_ack_sent = 0  # the value of `delivered` that the peer was last told
-        self.dropped = 0  # by overflow
+        self.dropped = 0  # how many messages a full queue has dropped
         self.inbox = deque[Any]()
-        self.stale_count = 0  # the peer's first messages, sent before the two last parted
+        self.stale_count = 0  # how many messages the peer sent before the last graceful close
 
     def connect(self, wire: Connection, codec: LineCodec) -> None:
         """Attach a connection, and send the messages that waited for it."""

@@ -1,1 +1,1 @@
-"""Compare the states that a search has found with real programs that get the same inputs."""
+"""Audit a search of asyncio programs: give fresh programs the same inputs, and compare states."""

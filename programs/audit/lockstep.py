@@ -1,11 +1,15 @@
-"""Audit a search of programs: run real ones in *lockstep* with it, and compare after each step.
+"""Check that the search of asyncio programs merges only states that really are equal.
 
-The search restores a program by running the first history that reached its state. The live program
-has a random history. So comparing the two tests the claim that both histories lead to one state.
+This is the *audit*. It runs live programs on random inputs, in lockstep with the search's states,
+and compares the two after each step. A program's *history* is its sequence of inputs. The search
+restores a state by replaying the first history that reached it. The live program has a random
+history, so the comparison tests that both histories lead to the same state.
 
-No garbage collection may happen during an execution, since it could finalize a suspended task.
+The search's clock returns *stand-ins*: objects that act like floats but hide the absolute time. The
+audit also repeats histories with real floats.
 
-`COPIES.uncollected` holds collections back.
+A garbage collection during an execution could finalize a suspended task, so `COPIES.uncollected`
+postpones collections.
 """
 
 from __future__ import annotations
@@ -30,23 +34,23 @@ from .real_floats import entries_of, tells_readings_apart
 from .structure import are_redefined, program_shape
 
 STEPS_PER_COLLECTION = 500  # until then, every copy of a program stays in memory
-STEPS_PER_FLOAT_STEP = 4  # of the audit, for each input that is run again with real floats
+STEPS_PER_FLOAT_STEP = 4  # audit steps for each input that is repeated with real floats
 
 
 class ProgramLockstep(NetworkLockstep):
     def __init__(self, *arguments: Any) -> None:
-        """Add a memo of comparisons, and the histories that `repeat_with_floats` has yet to run."""
+        """Add a cache of comparisons, and the histories that await `repeat_with_floats`."""
         super().__init__(*arguments)
         sealed = sealed_packages(self.compiler.net)
         self.shapes = partial(shape_unless_sealed, program_shape, sealed)
-        # A program has thousands of parts, and the executions repeat its few histories.
+        # Cache the comparisons: a program has thousands of parts, and its histories often recur.
         self.compared: dict[Hashable, Difference | None] = {}  # by snapshot and history
-        self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # with floats; by their inputs
+        self.unrepeated: dict[Hashable, tuple[Any, InputLog]] = {}  # by node name and inputs
 
     @property
     @override
     def base_steps(self) -> int:
-        """Each step costs about ten times as much as that of a class node."""
+        """The base number of steps to audit. A step costs ten times that of a class node."""
         return 60
 
     @staticmethod
@@ -72,8 +76,8 @@ class ProgramLockstep(NetworkLockstep):
     def repeat_with_floats(self, budget: int) -> None:
         """Raise RebuildModel if a program behaves differently when its clock gives real floats.
 
-        The search gives it stand-ins, which hide the absolute time so that states can repeat. Each
-        program's longest history is run, and then others while the budget lasts.
+        The search uses stand-ins for floats, which hide the absolute time so that states can
+        repeat. Each program's longest history is repeated, then more while the budget lasts.
         """
         left = budget // STEPS_PER_FLOAT_STEP
         names = set()
@@ -85,20 +89,21 @@ class ProgramLockstep(NetworkLockstep):
             names.add(definition.name)
             left -= history.length
             if tells_readings_apart(definition, history):
-                # This clock only serves to record that the node needs readings more like floats.
-                # `verify` then raises the request for a rebuild.
+                # Use a temporary clock to record that the node needs more float-like readings.
+                # `verify` then raises RebuildModel.
                 Clock(definition.name, definition.precision).readings.need_plainer()
                 definition.precision.verify()
         pending.clear()
 
     def run_confirmed(self, budget: int, max_length: int) -> Disagreement | None:
-        """Return a disagreement only if the same executions show one again.
+        """Audit a batch, and return a disagreement only if a repeat of the batch also finds one.
 
-        A thread that samples stacks, such as the watchdog, may hold a frame for a moment, and so
-        move a finalizer out of its step. A fault of the search is repeatable.
+        A thread that samples stacks, such as the watchdog, may briefly hold a frame, and so delay a
+        finalizer past its step. A real bug in the search is repeatable.
         """
-        # The executions depend on the random numbers and on `taken`, since they prefer new
-        # transitions. `agreed` is the reported count of steps, which must not include both tries.
+        # Save what a repeat must start from. Executions depend on the random numbers and on
+        # `taken`, since they prefer new transitions. `agreed` counts the audited steps, and must
+        # not count both tries.
         rng_state = self.executor.rng.getstate()
         taken = {*self.taken}
         agreed = self.agreed
@@ -112,12 +117,12 @@ class ProgramLockstep(NetworkLockstep):
         return self.run_uncollected(budget, max_length)
 
     def run_uncollected(self, budget: int, max_length: int) -> Disagreement | None:
-        """Audit a batch without garbage collection, and without the objects of earlier ones.
+        """Audit a batch with garbage collection off, after dropping the objects of earlier batches.
 
-        The base class caches objects in three places: `thawed` has the programs restored from
-        snapshots, `current` the latest live states, and `disabled_on` those that disabled a step.
+        The base class caches programs restored from snapshots in `thawed`, the latest live states
+        in `current`, and the states that disabled a step in `disabled_on`.
         """
-        self.thawed.clear()  # a collection may change them
+        self.thawed.clear()  # a collection may have changed these programs
         self.current = {}
         self.disabled_on.clear()
         with COPIES.uncollected():
@@ -125,14 +130,15 @@ class ProgramLockstep(NetworkLockstep):
 
     @override
     def are_alike(self, live: Any, searched: Any) -> bool:
-        """A class that is defined in a function exists once per copy, which is no difference."""
+        """Treat same-named classes as equal: each copy of a program has its own local classes."""
         return are_redefined(live, searched)
 
     @override
     def compare_object(self, name: str, live: Any, snapshot: Any) -> Difference | None:
-        """Return how a live node differs from its snapshot; for a program, once per history.
+        """Return how a live node differs from its snapshot, or None.
 
-        If the program has been given stand-ins, the history is kept for `repeat_with_floats`.
+        A program is compared only once per history. If it has read stand-ins from its clock, the
+        history is kept for `repeat_with_floats`.
         """
         if not is_program(live):
             return super().compare_object(name, live, snapshot)
@@ -143,7 +149,7 @@ class ProgramLockstep(NetworkLockstep):
         if key not in self.compared:
             # `exposed` has the programs whose own code has got a stand-in for a clock reading.
             if name in definition.precision.exposed:
-                self.unrepeated.pop((name, inputs[1:]), None)  # this history continues that one
+                self.unrepeated.pop((name, inputs[1:]), None)  # drop the prefix of this history
                 self.unrepeated[name, inputs] = definition, live.history
             self.compared[key] = super().compare_object(name, live, snapshot)
         return self.compared[key]

@@ -1,7 +1,10 @@
-"""Run a program's inputs again with real floats as clock readings, and compare what it does.
+"""Test whether a program behaves differently when its clock returns real floats.
 
-In a search, the clock returns stand-ins. This catches code that treats one differently without any
-sign of it, such as a serializer in C with a fallback. It does not rely on `detection.py`.
+In a search, a clock reading is a *stand-in*: an object that acts like a float but hides the
+absolute time, so that states can repeat. Some code silently treats a stand-in differently, such as
+a C serializer with a fallback for unknown types. To catch that, the audit replays a program's
+inputs with both kinds of reading, and compares the sends and the final states. This test does not
+rely on `programs/runtime/time/detection.py`.
 """
 
 from __future__ import annotations
@@ -22,11 +25,12 @@ from roamcheck.programs.sealing import shape_unless_sealed
 
 from .structure import program_shape
 
-Pick = Callable[[float, float], float]  # makes a reading, given the real number and its stand-in
+# A function that makes a clock reading from the real number and its stand-in.
+Pick = Callable[[float, float], float]
 
 
 class Unrounded(float):
-    """Differs from a float in nothing but its class."""
+    """A clock reading that differs from a float only in its class."""
 
     __slots__ = ()
 
@@ -41,18 +45,17 @@ def entries_of(history: InputLog | None) -> Iterator[InputLog]:
 def unpacked(send: Any) -> Any:
     """Return a send in a form that is the same with stand-ins and with floats.
 
-    Only a note may hold a reading. Whether its word is serialized depends on the reading's class.
-
-    A note is a message to a monitor, and its `word` is the value that it carries.
+    Only a `Note`, a message to a monitor, may hold a clock reading. Its payload, `word`, is
+    unpacked, because the reading's class decides whether the payload was serialized.
     """
     return (send.to, unpack(send.word)) if isinstance(send, Note) else send
 
 
 def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None) -> list[Any]:
-    """Give a new program these inputs. Return what it sends in each step, and its final state.
+    """Replay `history` on a new program. Return its sends in each step, then its final state.
 
-    `number` makes the readings; None gives those of the search. If the program raises, the
-    exception's class takes the place of its state.
+    `number` makes the clock readings. With None, they are the search's stand-ins. If the program
+    raises, the name of the exception's class replaces the final state.
     """
     # A `Precision` configures the clock, and records what steps need. This run gets its own with
     # the same settings, so that it leaves no mark on the search.
@@ -69,7 +72,7 @@ def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None
             effects = live.handle(entry.call, lambda _: next(choices))
             # None means that the input was deferred.
             sends = [] if effects is None else effects.sends
-            # The node's own timer also depends on which readings its clock has handed out.
+            # Leave out timer resets, which also depend on the readings that the clock handed out.
             seen.append([unpacked(send) for send in sends if not isinstance(send, ResetTimer)])
     except Exception as error:
         return [*seen, type(error).__name__]
@@ -92,11 +95,10 @@ def are_same_number(left: Any, right: Any) -> bool:
 
 
 def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
-    """Return whether a program, given these inputs, does something else with real floats.
+    """Return whether a program, given these inputs, behaves differently with real floats.
 
-    A difference counts only if two runs with floats agree with each other, and if the class of the
-    readings causes it. So the search's readings are compared with stand-ins that are real numbers,
-    and plain floats with a subclass that adds nothing.
+    A difference counts only if two runs with floats agree, and the class of the readings causes it.
+    To test the latter, two more runs change only that class.
     """
 
     def run(number: Pick | None) -> list[Any]:
@@ -104,7 +106,7 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
 
     def differ(left: list[Any], right: list[Any]) -> bool:
         """Compare two behaviours part by part, tasks included. A stand-in equals its number."""
-        # A clock also records the readings that it has handed out.
+        # Ignore the clock, since it records which readings it has handed out.
         ignore = {*definition.kind.ignore, "clock"}
         shapes = partial(shape_unless_sealed, program_shape, definition.references.sealed)
         comparison = Comparison(ignore, shapes=shapes, are_alike=are_same_number)
@@ -118,7 +120,9 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
 
     searched = run(None)
     real = run(plain)
-    if not differ(searched, real) or differ(real, run(plain)):  # the latter depends on addresses
+    # Two runs with floats differ if the program depends on object addresses.
+    if not differ(searched, real) or differ(real, run(plain)):
         return False
-    # Readings are rounded and break ties on purpose. So change the class alone, in both settings.
+    # The search's readings also differ in value: they are rounded, and break ties on purpose. So
+    # repeat both runs with the same values as before, but in another class.
     return differ(searched, run(lambda _, stand_in: stand_in)) or differ(real, run(unrounded))

@@ -1,10 +1,14 @@
-"""Take apart the objects that only a `Program` holds, for `Comparison`. This imports asyncio.
+"""Split coroutines, tasks and other asyncio objects into parts that the audit can compare.
 
-These readers are written apart from the freezer's, which they test. They share only those that
-define what counts as the same state, such as the distance of a clock reading from now.
+The audit checks a search by comparing live programs, part by part, with the search's states. A
+*reader* is a function that returns an object's hidden parts by name, such as a coroutine's
+variables. The names appear in the report of a difference. A class's `Shape` lists its readers.
 
-The audit compares two objects part by part. A *reader* returns, by name, parts that are no ordinary
-attributes. The names appear in the report of a difference. A class's `Shape` lists its readers.
+The search builds its states with the *freezer*, which has its own readers. The readers here are
+written independently, in order to test the freezer's. Only readers that define when two states are
+equal are shared, such as the one for a clock reading's distance from now.
+
+Importing this module imports asyncio.
 """
 
 from __future__ import annotations
@@ -30,7 +34,8 @@ from roamcheck.programs.runtime.sockets.tls import TLS_READERS
 SHARED_READERS = FREEZER_READERS | DISK_READERS | TLS_READERS
 LOOP_PACKAGES = ("asyncio", "_asyncio", "_contextvars")
 FUTURE_FIELDS = ("_state", "_result", "_exception", "_cancel_message", "_log_traceback")
-# These C types are not exported. Each only refers to the task, future or coroutine that it serves.
+# The names of asyncio's unexported C types. An instance only refers to the task, future or
+# coroutine that it serves.
 HELPERS = ("TaskStepMethWrapper", "FutureIter", "coroutine_wrapper", "async_generator_asend")
 
 
@@ -56,10 +61,10 @@ def read_future(future: Any) -> dict[str, Any]:
 
 
 def read_task(task: Any) -> dict[str, Any]:
-    """Return what a task has beyond a future. In Python 3.11, only `gc` shows its context.
+    """Return the parts that a task has beyond those of a future.
 
-    That is its coroutine, the future that it waits on, whether a cancellation is yet to be thrown
-    in, how many were requested, and its context variables. Each affects what it does next.
+    They are its coroutine, the future that it awaits, its pending and requested cancellations, and
+    its context. Each affects what the task does next. In Python 3.11, only `gc` shows the context.
     """
     contexts = [part for part in gc.get_referents(task) if type(part) is Context]
     return {
@@ -72,7 +77,7 @@ def read_task(task: Any) -> dict[str, Any]:
 
 
 def read_helper(helper: object) -> dict[str, Any]:
-    """One of HELPERS has no attributes, so ask the garbage collector what it refers to."""
+    """Return what an instance of one of the `HELPERS` types refers to. It has no attributes."""
     return {"(parts)": gc.get_referents(helper)}
 
 
@@ -94,17 +99,20 @@ READERS: dict[type, Callable[[Any], dict[str, Any]]] = {
 
 
 def are_redefined(*values: Any) -> bool:
-    """Return whether two copies have each defined the class that these values are, or have."""
+    """Return whether two values are, or are instances of, distinct classes with the same name.
+
+    That happens when two copies of a program each define the class.
+    """
     one, other = (value if is_a(value, type) else type(value) for value in values)
     return one is not other and one.__qualname__ == other.__qualname__
 
 
 @class_cache
 def program_shape(kind: Any) -> Shape:
-    """Return `shape_of(kind)`, extended by what a program's objects hide from it.
+    """Return how to compare instances of `kind`: `shape_of(kind)` plus the readers for asyncio.
 
-    In a shape, `is_mutable` says that it matters which references share an instance, as it does for
-    a future. `is_value` lets `==` decide, which would bypass the readers.
+    `is_mutable` means that it matters which references share an instance, as for a future.
+    `is_value` means that `==` decides, which would bypass the readers.
     """
     shape = shape_of(kind)
     # A reader that `is_whole` defines all of the state, so items and attributes are left out.
@@ -122,7 +130,7 @@ def program_shape(kind: Any) -> Shape:
     readers = [READERS[base] for base in kind.__mro__ if base in READERS]
     if kind.__name__ in HELPERS:
         readers.append(read_helper)
-    # Their `==` looks at addresses, as that of a `TimerHandle` does with its callback.
+    # Avoid `==` for asyncio's classes: it compares addresses, such as a `TimerHandle`'s callback.
     is_of_loop = str(kind.__module__).partition(".")[0] in LOOP_PACKAGES
     return shape._replace(
         readers=(*shape.readers, *readers),

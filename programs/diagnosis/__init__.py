@@ -1,1 +1,1 @@
-"""Tell why a check of programs does not end."""
+"""Explain to the user why a search of asyncio programs does not end."""

@@ -1,4 +1,4 @@
-"""Say within seconds why a search of programs may not end."""
+"""Tell the user, within seconds, why a search of asyncio programs may never end."""
 
 from __future__ import annotations
 
@@ -15,16 +15,17 @@ from roamcheck.checker.verdicts.diagnosis import Diagnosis
 from roamcheck.checker.verdicts.verdict import Progress
 
 SECONDS_BEFORE_NOTE = 2
-# The work to find something that grows. Services of three programs have needed 1,300 calls.
+# The most handler calls to spend on finding a value that grows without bound. Models of three
+# programs have needed 1,300.
 NOTE_CALLS = 2_000
 NOTE_CPU_SECONDS = 4  # in case the calls are slow
 
 
 def explaining(check: Check, progress: Observer | None) -> Observer:
-    """Return a progress callback that looks, within seconds, for why the search may not end.
+    """Return a progress callback that soon logs a note on why the search may not end.
 
-    Programs are often endless, and are searched slowly. If it finds something, its note
-    replaces the usual one, which would come much later.
+    Programs often have infinitely many states, and are slow to search. If the callback finds a
+    cause, its note replaces the checker's usual note, which would come much later.
     """
     began = monotonic()
     due = began + SECONDS_BEFORE_NOTE
@@ -35,7 +36,11 @@ def explaining(check: Check, progress: Observer | None) -> Observer:
     wording = diagnostician(builder, check.options)
 
     def find_note() -> str | None:
-        """Look for growth once. Histories that multiply the states may show only later."""
+        """Return the note, or None if no cause is found yet.
+
+        A growing value is sought only once. Data that multiplies the states by recording the past
+        is sought each time, since it may show only later.
+        """
         from roamcheck.checker.core.diagnosis.explain import quick_cycle
         from roamcheck.programs.diagnosis.growth import history_advice
 
@@ -46,7 +51,7 @@ def explaining(check: Check, progress: Observer | None) -> Observer:
             has_sought_growth = True
             deadline = Deadline(NOTE_CPU_SECONDS, NOTE_CALLS)
             if cycle := quick_cycle(builder.system, deadline, counts_queues=True):
-                # Add any misspelt name in `dormant_timers`, which may be why it grows.
+                # Also mention misspelt names in `dormant_timers`, which may cause the growth.
                 return wording.note_text(Diagnosis(cycle), *builder.class_nodes.idle_settings())
         advice = [*history_advice(builder.class_nodes.table)]
         return wording.after_outlook(advice) if advice else None
@@ -55,11 +60,11 @@ def explaining(check: Check, progress: Observer | None) -> Observer:
         """Pass the progress on to `following`. After `due`, also look for a note."""
         nonlocal due, following
         if (now := monotonic()) > due:
-            due = now + (now - began)  # each look reads all local states, so they get rarer
+            due = now + (now - began)  # look ever less often: each look reads all local states
             if note := find_note():
                 log_note(note)
                 due = inf
-                following = progress  # which bypasses the usual note
+                following = progress  # skip the usual note from now on
         if following is not None:
             following(reached)
 

@@ -1,17 +1,23 @@
-"""Tell what grows in a `Program`, most of whose state is in its tasks and its libraries.
+"""Find what grows without bound in an asyncio program, to explain why a search does not end.
 
-Paths from the node would lead through the insides of asyncio, and change from round to round. So
-each number and length is added to a total for its place in the code: an attribute of a class, or a
-variable of a function.
+Most of a program's state is in its tasks and libraries, where attribute paths are obscure and keep
+changing. So each number and length is added to a total for its *place* in the code: an attribute of
+a class, or a variable of a function. A *sample* is a program's totals at one moment.
 
-A `LongRun` is one execution without faults, which favours the timers of one program, its *leader*.
-If it is *hasty*, they even fire before messages arrive. A *sample* has a program's totals at one
-moment. Since the previous sample, the run's `fired` has the timers by program and source line, and
-`active` the programs that changed.
+Samples are taken along a `LongRun`: one execution without faults, which favours the timers of one
+program, the *leader*. In a *hasty* run, those timers even fire before messages arrive. A *round*
+ends when a timer fires. `run.fired` and `run.active` list the timers that fired and the programs
+that changed since the previous sample.
 
-The advice names settings of a program. `clock_limit` ends its clock, whose `bounds.end` is
-otherwise infinite. `dormant_timers` names functions whose timers never fire. `patient` makes timers
-wait for messages in flight, and `ignore` names attributes that states leave out.
+An object whose state cannot be read, such as a C parser, also keeps states from repeating. A
+program that holds such an object is compared by its *history*: all its inputs so far.
+
+The advice proposes these settings of a program:
+
+* `clock_limit` stops the clock, by making its `bounds.end` finite.
+* `dormant_timers` names functions whose timers never fire.
+* `patient` makes timers wait for messages in flight.
+* `ignore` names attributes that states leave out.
 """
 
 from __future__ import annotations
@@ -62,7 +68,8 @@ from .loops import dormant_line, tuple_text
 from .subjects import Subjects, is_compared
 
 MAX_OBJECTS = 50_000
-MODEL_MODULE = re.compile(r"^<[^>]*>\.")  # in the label of a global, whose user knows no such name
+# Matches a prefix such as "<model 0>." in a global's label, which means nothing to the user.
+MODEL_MODULE = re.compile(r"^<[^>]*>\.")
 INNER_PACKAGES = (
     "asyncio",
     "_asyncio",
@@ -71,12 +78,12 @@ INNER_PACKAGES = (
     "roamcheck.nodes",
     "roamcheck.programs",
 )
-# The rounds after which a run is measured. They are uneven, so that a counter that wraps around is
-# seen to fall. The first and the last three are evenly spaced, for `per_round`.
+# The rounds after which a run is sampled. The gaps vary, so that a counter that wraps around is
+# seen to fall. The first three and the last three are evenly spaced, as `per_round` needs.
 SAMPLED_ROUNDS = (10, 21, 32, 45, 64, 96, 128)
-MIN_SAMPLES = 3  # a run in which nothing has risen by then is given up
-CONFIRMING_SECONDS = 2  # of CPU time, for the later samples
-ROUNDS_TO_ALLOW = 3  # by a proposed `clock_limit`
+MIN_SAMPLES = 3  # give up a run in which nothing has risen after this many samples
+CONFIRMING_SECONDS = 2  # the CPU time allowed for further samples, once growth is seen
+ROUNDS_TO_ALLOW = 3  # a proposed `clock_limit` lets the slowest timer fire this often
 HISTORY_ADVICE = (
     "It is compared by history while {}, whose state cannot be read, so no cycle closes."
 )
@@ -91,9 +98,9 @@ CLOCK_ADVICE = (
 
 
 class Place(NamedTuple):
-    """Where a program keeps a value. One that sorts earlier explains growth better.
+    """Where a program keeps a value. A place that sorts earlier explains growth better.
 
-    "{}" in `name` stands for the node. `attribute` is set if `ignore` could name the place.
+    "{}" in `name` stands for the node's name. `attribute` is set if `ignore` could name the place.
     """
 
     is_inner: bool  # in asyncio or the virtual kernel, where growth is an effect, not a cause
@@ -114,7 +121,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
     @property
     @override
     def max_effort(self) -> int:
-        """Each step of a program costs milliseconds."""
+        """The most states that a trial search may count. Each step here costs milliseconds."""
         return 4_000
 
     @property
@@ -126,7 +133,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
     def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart]:
         """Return what best explains the growth over three states of a program, if anything grew.
 
-        Between two of the `values`, a cycle of steps was taken `rounds` times.
+        From each of the `values` to the next, a cycle of steps was repeated `rounds` times.
         """
         snapshots = [value.node for value in values]
         # `restore` gives a real program. Variants differ only in dict order, so any will do.
@@ -139,9 +146,9 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
     @override
     def message_kind(self, message: Any) -> str:
-        """Name what a socket sends by its purpose, as in "each round adds 1 write".
+        """Return the word for a message in a report, such as "write" in "each round adds 1 write".
 
-        Sockets send only `Segment`s, so the class name, which the base gives, would say nothing.
+        The base class gives the class name, which is `Segment` for everything that a socket sends.
         """
         if isinstance(message, Segment):
             return "write" if message.kind in DATA else message.kind
@@ -155,29 +162,31 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
         With `counts_queues`, a channel that fills counts as growth, unless a capacity bounds it.
         """
-        # A model of its own, since the search may be running. A single run gains nothing from
-        # merging the states that differ only in dict order.
+        # Build a separate model, since the search may still be running. A single run gains nothing
+        # from merging states that differ only in dict order.
         builder = replace(system, merges_dicts=False).builder()
         counts_queues &= system.network.capacity == ALL
         nodes = [*next(iter(system.network.initial_nodes()))]
 
         def try_runs(model: Model) -> GrowingCycle | None:
-            """Let each program lead a run, and then a hasty one. Return the first growth found.
+            """Try a run with each program as leader, then the hasty runs. Return the first growth.
 
-            `run.slots` has only programs, so plain nodes are skipped. Garbage collection is held
-            back, since its finalizers would change the programs that are being measured.
+            Nodes that are not programs are skipped. Garbage collection is postponed, since
+            finalizers would change the programs being measured.
             """
-            # The search tests that steps are repeatable. Each test runs the whole history again.
+            # Skip the test that steps are repeatable, which replays the whole history. The search
+            # makes that test anyway.
             assert builder.class_nodes is not None
             builder.class_nodes.table.should_repeat = lambda: False
-            # A run takes no overlap, and each one that is tried would repeat the history too.
+            # Do not try overlaps (inputs that arrive while a program is busy). A run never takes an
+            # overlap, and trying one would also replay the history.
             assert builder.lowering is not None
             merger = builder.lowering.merger
             assert isinstance(merger.table, ProgramTable)
             merger.run_handler = merger.table.react_without_overlaps
             subjects = Subjects(system.network, model)
             for is_hasty, leader in product((False, True), nodes):
-                # An exception ends only this run. To report it is up to the search.
+                # A handler's exception ends only this run. The search will report it.
                 with COPIES.uncollected(), suppress(HandlerError):
                     run = LongRun(model, leader, is_hasty, subjects)
                     if leader in run.slots and (
@@ -191,8 +200,8 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
     @override
     def size_advice(self, model: Model) -> tuple[str, ...]:
-        """Name what multiplies the states: unreadable objects, and inputs to a busy program."""
-        # All programs share one table, in which the count has left their states.
+        """Return advice on what multiplies states: unreadable objects, and inputs to busy nodes."""
+        # All programs share one table, which still holds the states explored so far.
         snapshots: list[Any] = [*programs_in(model, model.initial_states[0]).values()]
         lines = [*history_advice(snapshots[0].merger.table)] if snapshots else []
         if names := overlapping_nodes(model):
@@ -202,9 +211,9 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
 
 def history_advice(table: LocalStateTable) -> Iterator[str]:
-    """Name the holder of an unreadable object, once for each class whose states it multiplies.
+    """Yield advice for each program class whose states an unreadable object multiplies.
 
-    The evidence is in the states found so far: many differ in nothing but their history.
+    The evidence is that many of the states found so far differ only in their history of inputs.
     """
     by_class: dict[type, list[LocalState]] = {}
     for state in table.states.values():
@@ -214,7 +223,7 @@ def history_advice(table: LocalStateTable) -> Iterator[str]:
         distinct = len({(state.definition.name, state.form) for state in states})
         if len(states) < MIN_FACTOR * distinct:
             continue
-        # It may hold other objects later on, and the line has to cover them all.
+        # Later states may hold other unreadable objects, and the `ignore` line must cover them all.
         samples = [*{state.unreadable: state for state in reversed(states)}.values(), states[-1]]
         found = [unreadable_holders(state) for state in samples]
         yield (
@@ -233,7 +242,7 @@ def history_advice(table: LocalStateTable) -> Iterator[str]:
 
 
 def overlapping_nodes(model: Model) -> list[str]:
-    """Return the programs that an input may reach while they are still busy with another."""
+    """Return the programs that may receive an input while still busy with an earlier input."""
     programs = programs_in(model, model.initial_states[0])
     return [name for name, snapshot in programs.items() if snapshot.restore().overlaps]
 
@@ -242,16 +251,16 @@ class Cause(NamedTuple):
     """Why the states of a program do not repeat."""
 
     part: str
-    adds: str | None = None  # in each round
+    adds: str | None = None  # how much the part grows in each round
     reason: str = ""  # a sentence, if the part does not speak for itself
-    ignorable: tuple[str, ...] = ()  # attributes without which they would repeat
+    ignorable: tuple[str, ...] = ()  # ignoring these attributes would let states repeat
 
 
 def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> GrowingCycle | None:
-    """Return what grows throughout a run, and the lines that would bound it.
+    """Return a report of what grows throughout a run, with the settings that would bound it.
 
-    The run is sampled after each of SAMPLED_ROUNDS. Returns None as soon as it ends or nothing
-    rises any more. With `counts_queues`, messages that pile up are a cause if no program has one.
+    The run is sampled after each of `SAMPLED_ROUNDS`. Return None if the run ends or nothing keeps
+    rising. With `counts_queues`, messages that pile up are blamed if nothing in a program grows.
     """
     samples: dict[str, list[Counter[Place]]] = {name: [] for name in run.slots}
     # The parts of a state that hold the messages in flight on open connections.
@@ -265,9 +274,9 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         except OutOfTime:
             if cycle is None:
                 raise
-            break  # rounds that take so long are too many for a search, even if they end
+            break  # growth that lasts this long is too much for a search, even if it ends
         if run.fired and all(run.clock(name).bounds.end < inf for name, _ in run.fired):
-            return None  # `clock_limit` will end it
+            return None  # `clock_limit` will end the run
         for name, history in samples.items():
             history.append(totals(run.program(name)) if name in run.active else Counter())
         lengths.append(sum(len(run.state[slot]) for slot in queues))
@@ -285,36 +294,37 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         if cause is None:
             return None
         if cycle is None:
-            # The first sign of growth earns an allowance of its own, to see whether it lasts.
+            # At the first sign of growth, start a new deadline to see whether the growth lasts.
             deadline = Deadline(CONFIRMING_SECONDS, deadline.max_calls)
         cycle = cycle_in_words(run, holder, cause, has_pile_up=is_rising(lengths))
     return cycle
 
 
 def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -> GrowingCycle:
-    """Return the report of a growing run: what repeats in it, and which settings would end that.
+    """Return the report of a growing run: which steps repeat, and which settings would stop them.
 
-    `cause` is what grows in the program `holder`. `has_pile_up` says that the messages in flight
-    grow too. Each fix is a program's name with a line for its class.
+    `cause` is what grows in the program named `holder`. `has_pile_up` says that the messages in
+    flight grow too.
     """
     steps = [
         f"{name}: the {timer.duration / SECOND:g} s timer from {place} fires"
         for (name, place), timer in run.fired.items()
     ]
     steps += [f"{receiver} receives from {sender}" for sender, receiver in run.deliveries]
-    # The programs of a class share their lines. Those that have a `clock_limit` need none.
+    # A fix is a program's name and a line to add to its class, so one program per class suffices.
+    # Programs that already have a `clock_limit` need no fix.
     unbounded = [*dict.fromkeys(name for name, _ in run.fired if run.clock(name).bounds.end == inf)]
     by_class: dict[type, list[str]] = {}
     for name in unbounded:
         by_class.setdefault(type(run.program(name)), []).append(name)
     fixes = [(names[0], line) for names in by_class.values() for line in bounding_lines(run, names)]
-    # No timer fires, but the setting `tick` advances the clock by so many seconds at a time.
+    # If no timer fires, the clock may still advance by `tick` seconds at a time.
     if not run.fired and (tick := run.program(run.leader).tick):
         fixes.append((run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * tick:g}"))
     if cause.ignorable and may_ignore(run, holder, cause.ignorable):
         fixes.append((holder, ignoring_line(run.program(holder), cause.ignorable)))
-    # The leader's timers went before deliveries, and so may have caused the pile-up. `patient`
-    # forbids that order, which makes it the first thing to try.
+    # In a hasty run, the leader's timers fired before deliveries, which may have caused the
+    # pile-up. `patient` forbids that order, so propose it first.
     if run.is_hasty and has_pile_up and not run.program(run.leader).patient:
         fixes.insert(0, (run.leader, "patient = True"))
     classes = [type(run.program(name)).__name__ for name, _ in fixes]
@@ -343,10 +353,11 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
 
 
 def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
-    """Yield each setting that would stop the timers of these programs, which have one class.
+    """Yield each setting that would stop the timers of these programs, which share one class.
 
-    A proposed `clock_limit` lets the slowest timer fire ROUNDS_TO_ALLOW times. It also lets each
-    timer that matters to a property take effect, and a time that it stores run out.
+    A proposed `clock_limit` lets the slowest timer fire `ROUNDS_TO_ALLOW` times. If a timer changes
+    what a property reads, the limit also lets that timer fire, and lets any deadline stored in that
+    data expire, such as the end of a lease.
     """
     timers = [(node, timer) for (node, _), timer in run.fired.items() if node in names]
     functions = [run.looping_function(node, timer) for node, timer in timers]
@@ -359,7 +370,7 @@ def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
 
 
 def mattering_functions(run: LongRun, names: Sequence[str]) -> list[str]:
-    """Return the functions that keep these programs going, and that a property may depend on."""
+    """Return the functions that keep setting these programs' timers and may affect a property."""
     looping = (
         (node, run.looping_function(node, timer))
         for (node, _), timer in run.fired.items()
@@ -369,23 +380,25 @@ def mattering_functions(run: LongRun, names: Sequence[str]) -> list[str]:
 
 
 def may_ignore(run: LongRun, name: str, attributes: Sequence[str]) -> bool:
-    """Return false if a property reads one of a program's attributes, or its code compares one."""
+    """Return whether `ignore` may be advised: no property reads, and no method compares, any of
+    these attributes.
+    """
     kinds = {type(value) for _, value in placed_values(run.program(name))}
     own = [kind for kind in kinds if not is_standard(kind)]
     return not any(each in run.subjects.names or is_compared(each, own) for each in attributes)
 
 
 def ignoring_line(program: Any, attributes: Sequence[str]) -> str:
-    """The line replaces the class's `ignore`, so it must keep the present names."""
+    """Return an `ignore = ...` line that adds `attributes` to the names that the class ignores."""
     names = tuple_text([*type(program).ignore, *attributes])
     return f"ignore = {names}  # only if nothing depends on it"
 
 
 def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int) -> Cause | None:
-    """Return what grew in a program. The last three samples are `spacing` rounds apart.
+    """Return what grew in a program, or None. The last three samples are `spacing` rounds apart.
 
-    The best explanation is a place in the program's or a library's code. Next is an object that
-    cannot be read, which keeps states from being equal, and last a place inside the event loop.
+    Prefer a place in the program's or a library's code. Next comes an unreadable object, which
+    keeps states from being equal, and then a place inside the event loop.
     """
     node = state.definition.name
     histories = {place: [sample[place] for sample in samples] for place in samples[-1]}
@@ -396,7 +409,7 @@ def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int)
         return unreadable
     # The clock rises along with any counter, so a counter says more.
     place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
-    # None unless each round adds the same. The clock's nanoseconds are not worth showing.
+    # `step` is None unless each round adds the same amount. The clock's step is not worth showing.
     step = per_round(histories[place][-3:], spacing)
     adds = None if step is None or place is CLOCK else f"{step:,g}"
     reason = CLOCK_ADVICE if CLOCK in rising else ""
@@ -409,14 +422,14 @@ def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int)
 
 
 def keeps_rising(history: Sequence[float]) -> bool:
-    """A counter may skip rounds, but it never falls, and it rises to the end."""
+    """Return whether the totals never fall, and still rise over the last three samples."""
     return history == sorted(history) and is_rising(history[-3:])
 
 
 def unreadable_cause(state: LocalState) -> Cause | None:
-    """Blame an object whose state cannot be read, such as a C parser, if the program holds one.
+    """Return a cause if the program holds an object whose state cannot be read, such as a parser.
 
-    Such a program is compared by all its inputs so far, so no state repeats.
+    The program is then compared by all its inputs so far, so no state repeats.
     """
     if not state.unreadable:
         return None
@@ -427,14 +440,14 @@ def unreadable_cause(state: LocalState) -> Cause | None:
 
 class Holders(NamedTuple):
     text: str  # such as "the attribute parser of a holds a pyexpat.xmlparser"
-    ignorable: tuple[str, ...]  # the attributes without which all can be read, if there are such
+    ignorable: tuple[str, ...]  # the attributes to ignore to make all readable; empty if none do
 
 
 def unreadable_holders(state: LocalState) -> Holders:
-    """Find where a program keeps the objects that cannot be read.
+    """Return where a program keeps unreadable objects, and which attributes it could ignore.
 
-    `state.unreadable` names only the first such class, as "module:name". So the loop ignores the
-    attributes that hold it, and looks for the next, until no such class is `left`.
+    `state.unreadable` names only the first unreadable class, as "module:name". So the loop ignores
+    the attributes that hold that class, and repeats with the next class until none is left.
     """
     kind = state.unreadable
     program = state.peek()
@@ -466,8 +479,8 @@ def unreadable_holders(state: LocalState) -> Holders:
 def totals(program: Any) -> Counter[Place]:
     """Return the sum of the numbers and lengths at each place.
 
-    Unfinished tasks have one total, wherever they are held. A number counts without its sign, so
-    that one which keeps falling is growth too.
+    All unfinished tasks are counted under `TASKS`. Numbers count by absolute value, so a number
+    that keeps falling is growth too.
     """
     sums: Counter[Place] = Counter()
     for place, value in placed_values(program):
@@ -486,13 +499,13 @@ def totals(program: Any) -> Counter[Place]:
 
 
 def placed_values(program: Any) -> Iterator[tuple[Place, Any]]:
-    """Yield each number and string of a program, and each object once.
+    """Yield (place, value) for each number, string and object that a program holds.
 
-    Each comes with its place; the items of a container share the container's. The walk is breadth
-    first, so a shared object gets the place nearest to the program. Numbers and strings are not
-    tracked by address, since unrelated places may share one.
+    The items of a container have the container's place. An object is yielded once, and the walk is
+    breadth first, so a shared object gets the place nearest to the program. Numbers and strings may
+    be yielded repeatedly, since unrelated places may share the same object.
     """
-    queue = [(TASKS, program)]  # the root's place gets nothing
+    queue = [(TASKS, program)]  # a dummy place: the program itself adds to no total
     seen: set[int] = set()
     for place, value in queue:  # the queue grows during the loop
         if type(value) in (int, float, str, bytes, bytearray):
@@ -505,7 +518,7 @@ def placed_values(program: Any) -> Iterator[tuple[Place, Any]]:
 
 
 def is_leaf(value: object) -> bool:
-    """Classes, modules, enums, loggers and clock readings lead away from a program's own data."""
+    """Return whether the walk stops here: at a class, module, enum, logger or clock reading."""
     return value is None or isinstance(value, (*SINGLETONS, Logger, ClockReading))
 
 
@@ -519,11 +532,11 @@ def items_of(value: Any) -> list[Any]:
 
 
 def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place, Any]]:
-    """Yield an object's attributes or variables. `outer` is the place of the object itself.
+    """Yield (place, value) for an object's attributes, or a coroutine's variables.
 
-    Each comes with a place in the user's terms, such as "variable n of main() in {}". `parts_of`
-    names the parts, including hidden ones. The loop's `draws` counts the random identifiers handed
-    out, and its `globals` has the program's own values of the globals that it has changed.
+    A place is worded for the user, as in "variable n of main() in {}". `outer` is the place of the
+    object itself. In the event loop, `draws` counts the random identifiers handed out, and
+    `globals` holds the program's own values of the globals that it has changed.
     """
     parts = parts_of(value, program_shape(type(value)))
     noun = "attribute"
@@ -546,10 +559,10 @@ def placed_parts(value: Any, outer: Place, program: Any) -> Iterator[tuple[Place
                 yield Place(False, f"global {MODEL_MODULE.sub('', label)} of {{}}"), each
         elif name == "cell_contents":
             yield Place(False, "variable of a closure in {}"), part
-        elif name == "__self__":  # a bound method keeps its object
+        elif name == "__self__":  # a bound method's object gets the method's place
             yield outer, part
         elif not name.isidentifier():  # such as what a coroutine awaits
-            if type(part) is not int:  # that is a position in the code
+            if type(part) is not int:  # an int here is a position in the code
                 yield outer, part
         elif name not in type(program).ignore:
             attribute = name if noun == "attribute" else ""

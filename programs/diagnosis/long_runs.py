@@ -1,16 +1,17 @@
-"""Follow one execution of programs far beyond the depth of a search.
+"""Run one long execution of asyncio programs, to find out why their search does not end.
 
-A step of a program costs milliseconds, so the sample runs of `checker/core/diagnosis/cycles.py`,
-which try every step in every state, take too long to explain a search that is still running. But an
-endless program nearly always has a timer that keeps it going. So a run takes one step in each
-state, and favours one program's timers.
+The sample runs of `checker/core/diagnosis/cycles.py` try every step in every state. That is too
+slow for programs, whose steps take milliseconds. But an endless program nearly always has a timer
+that keeps it going. So a `LongRun` takes one step in each state, and favours one program's timers.
 
-Live objects would be faster. But only a guarded step gives a program its own globals, so a live run
-would change those from which the search starts.
+The run uses the model's steps, although calling ordinary objects would be faster. Only those steps
+give each program its own globals. Direct calls would change the globals that the search starts
+from.
 
-To the model, a "timeout" step is whatever a program does without a message: it advances its clock
-to the next timer, resumes a paused loop, or runs an executor's job. The first has the timer name
-CLOCK or PATIENT_CLOCK. A *tick* only lets time pass. `fire` returns the state after a step.
+A "timeout" step is anything that a program does without a message. It advances the clock to the
+next timer (under the name `CLOCK` or `PATIENT_CLOCK`), resumes a paused event loop, or runs an
+executor's job. A *tick* only lets time pass. A *view* is the data that the properties read of a
+node.
 """
 
 from __future__ import annotations
@@ -36,22 +37,23 @@ from roamcheck.programs.wording.steps import holds_program
 from .loops import looping_function, task_frames
 from .subjects import Subjects
 
-STEPS_PER_ROUND = 16  # where no timer fires
+STEPS_PER_ROUND = 16  # a round also ends after this many steps without a timer firing
 
 
 class LongRun:
-    """An execution without faults. A *round* ends when a timer fires.
+    """One execution without faults, divided into *rounds* that each end when a timer fires.
 
-    The timers of `leader` go before those of other nodes and, if it is `hasty`, before messages.
+    The timers of `leader` fire before other nodes' timers. If `is_hasty`, they also fire before
+    messages are delivered.
     """
 
     def __init__(self, model: Model, leader: str, is_hasty: bool, subjects: Subjects) -> None:
-        """Begin at the first initial state, with all steps but faults and optional moves."""
+        """Begin at the first initial state. The run never takes a fault or an optional move."""
         self.model = model
         self.leader = leader
         self.is_hasty = is_hasty
         self.state: Any = model.initial_states[0]
-        # Where each program is in a state. Plain nodes and channels are left out.
+        # The index of each program in a state tuple, by name. Other nodes are left out.
         self.slots = {
             spec.name: slot
             for slot, spec in enumerate(model.layout.slots)
@@ -60,7 +62,7 @@ class LongRun:
         self.steps = [step for step in model.steps if not fault_of(step)]
         self.visited = {self.state}
         self.rounds = 0
-        # Numbers the steps taken, so that the one that has waited longest can go first.
+        # Number the steps taken, so that the least recently taken step can go first.
         self.turns = count(1)
         self.last_turn: dict[int, int] = {}  # by the address of a step
         # What has happened since `advance` last began.
@@ -69,18 +71,20 @@ class LongRun:
         self.deliveries: dict[tuple[str, str], None] = {}  # sender and receiver
         self.subjects = subjects
         self.views: dict[object, object] = {}  # what the properties last saw of each node
-        self.last_fired: list[tuple[str, Timer]] = []  # with their program
+        self.last_fired: list[tuple[str, Timer]] = []  # the latest timers, with their program
         self.mattering: set[str] = set()  # the functions whose timers have changed a view
-        # In nanoseconds: when each such timer first did so, by program and place, and the furthest
-        # that a clock reading in a view has been ahead.
+        # `first_changes` has the time at which each timer first changed a view, by program and
+        # source line. `ahead` is the furthest that a time in a view has lain in the future. Both
+        # are in nanoseconds.
         self.first_changes: dict[tuple[str, str], int] = {}
         self.ahead = 0
         self.watch_subjects(self.slots)
 
     def watch_subjects(self, changed: Iterable[str]) -> None:
-        """Blame the last timers if the properties now read something else. See `subjects.py`.
+        """Update the views, and record the last timers that fired as the cause of any change.
 
-        Unless the run is hasty, all else has come to rest before a timer fires.
+        That blame is fair: unless the run is hasty, a timer fires only when nothing else is
+        pending.
         """
         before = dict(self.views)
         for name in changed:
@@ -115,10 +119,11 @@ class LongRun:
         return clock
 
     def advance(self, rounds: int, deadline: Deadline) -> bool:
-        """Go on until there have been so many rounds. Return False if the run ends sooner.
+        """Continue until the run has had `rounds` rounds. Return False if it ends sooner.
 
-        It notes who was active, which timers fired and who got messages, to explain what keeps the
-        run going. Steps in which only time passes do not count, and a long stretch of them ends it.
+        Record the active programs, fired timers and deliveries, which explain what keeps the run
+        going. Steps in which only time passes do not count, and too many of them in a row end the
+        run.
         """
         self.active = set()
         self.fired = {}
@@ -127,7 +132,7 @@ class LongRun:
         table = self.state[self.slots[self.leader]].node.merger.table
         while self.rounds < rounds:
             deadline.check()
-            # Those before the step, which still have the timers that it fires.
+            # The programs' states before the step, which still hold the timers that the step fires.
             states = {name: self.local_state(name) for name in self.slots}
             calls = table.calls
             step = self.take_step()
@@ -156,10 +161,10 @@ class LongRun:
         return True
 
     def take_step(self) -> Step | None:
-        """Take the first enabled step by `rank`. Return None if there is none, or at a cycle.
+        """Take and return the first enabled step by `rank`, or return None if the run is over.
 
-        A step that leaves the model's bounds is skipped. A state that repeats shows that nothing
-        grows, so there is no point in going on.
+        A step that violates the model's constraints is skipped. The run is over if no step is
+        enabled, or if a state repeats, which shows that nothing grows.
         """
         for step in sorted(self.steps, key=lambda s: (self.rank(s), self.last_turn.get(id(s), 0))):
             after = fire(self.model, step, self.state)
@@ -174,11 +179,13 @@ class LongRun:
         return None
 
     def rank(self, step: Step) -> tuple[int, bool]:
-        """The lowest goes first. Steps of one rank take turns.
+        """Return a step's sort key. The lowest rank goes first, and steps of equal rank take turns.
 
-        The order is: a hasty leader's timers, all that takes no time (deliveries, jobs, resuming),
-        the leader's timers otherwise, the timers of other nodes, and ticks. Only the further
-        outcomes of an action have the argument "way", such as one in which a busy loop pauses.
+        0. The leader's timers, in a hasty run.
+        1. Steps that take no time: deliveries, jobs and resuming a loop.
+        2. The leader's timers, in any other run.
+        3. The other nodes' timers.
+        4. Ticks.
         """
         arguments = dict(step.arguments)
         node = arguments.get("node", "")
@@ -190,7 +197,9 @@ class LongRun:
             rank = 3
         else:
             rank = 0 if self.is_hasty else 2
-        return rank, "way" in arguments  # a step's first outcome is the one without an overlap
+        # An action's further outcomes, such as pausing a busy loop for another input, have the
+        # argument "way". They go after its first outcome.
+        return rank, "way" in arguments
 
     def looping_function(self, name: str, timer: Timer) -> str | None:
         return looping_function(self.program(name), timer.functions)
@@ -202,7 +211,7 @@ def is_busy(state: LocalState) -> bool:
 
 
 def next_timers(state: LocalState) -> list[Timer] | None:
-    """Return the timers that a timeout fires, or None if it is a tick on the way to them.
+    """Return the timers that the program's next timeout fires, or None if it only passes time.
 
     The list is empty if the loop has other work, or no timer. Equal deadlines fire together.
     """

@@ -1,4 +1,7 @@
-"""Name the loop that keeps setting a timer, and write the setting that silences it."""
+"""Find the function whose loop keeps setting a timer, and so keeps a search from ending.
+
+The advice to the user names that function in `dormant_timers`, so that its timers never fire.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +23,19 @@ def task_frames(program: Any) -> Iterator[FrameType]:
 def looping_function(program: Any, functions: Sequence[str]) -> str | None:
     """Return the function that keeps setting a timer, rather than a helper that it calls.
 
-    The `functions` were on the stack when it was set, the innermost first. The first in which a
-    task now waits inside a loop is chosen, or else the innermost.
+    `functions` is the stack at the time the timer was set, innermost first. Choose the first
+    function in which a task now waits inside a loop, or else the innermost function.
     """
     looping = {function_name(frame) for frame in task_frames(program) if is_in_loop(frame)}
     return next(iter([*filter(looping.__contains__, functions), *functions]), None)
 
 
 def is_in_loop(frame: FrameType) -> bool:
-    """Return whether a frame waits in a `for` or `while`: a later jump leads back over it.
+    """Return whether a frame is suspended inside a `for` or `while` loop.
 
-    `argval` is a jump's target, `offset` its own position, and `f_lasti` where the frame waits.
+    It is if a later instruction (at `offset`) jumps back (to `argval`) over the frame's position.
     """
-    # Each `await` is a small loop too, whose jump is not interrupted.
+    # Skip `JUMP_BACKWARD_NO_INTERRUPT`, which belongs to the small loop of each `await`.
     return any(
         each.argval <= frame.f_lasti < each.offset
         for each in dis.get_instructions(frame.f_code)
@@ -41,7 +44,7 @@ def is_in_loop(frame: FrameType) -> bool:
 
 
 def dormant_line(program: Any, functions: Iterable[str]) -> str:
-    """The line replaces the program's setting, so it must keep the present names."""
+    """Return a `dormant_timers = ...` line that adds `functions` to the program's present list."""
     return f"dormant_timers = {tuple_text(sorted({*program.dormant_timers, *functions}))}"
 
 

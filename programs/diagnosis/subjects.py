@@ -1,11 +1,12 @@
-"""Tell what the properties are about, so that advice on an endless search does not remove it.
+"""Find the data that properties read, so that advice on ending a search does not defeat them.
 
-Silencing an election makes the search for two leaders end at once, and with a worthless `holds`. So
-a long run watches the data that the properties read. If that changes, the timers that fired last
-*matter*. So does a function that writes such data, since it may do that only after a fault.
+For example, disabling the election timer makes a search for two leaders end at once, but with a
+worthless `holds`. So the diagnosis watches the data that the properties read during one long run.
+If that data changes, the timers that fired last *matter*, and the advice does not disable them. A
+function that writes such data matters too, since it may write only after a fault.
 
-What a property reads is judged by names: those in its code, and in the methods that these name.
-That errs towards too much, which only costs the user one of the proposed lines.
+What a property reads is guessed from the names in its code, and in the methods that it names. The
+guess errs on the side of too much, which only costs the user one proposed setting.
 """
 
 from __future__ import annotations
@@ -45,8 +46,9 @@ class Subjects:
         names = [name for name in declared if name in checked]
         code = Mentions(*(func for name in names for func in declared[name])).code
         self.own_names = names_in(each for each, _ in code)
-        self.names = set(self.own_names)  # grows by those in the methods of the objects met
-        # For each slot that they read, what they read of it. None stands for all.
+        self.names = set(self.own_names)  # `view_of` adds the names in the methods that it meets
+        # The pairs (slot of the state, function that extracts what the properties read of that
+        # slot). None instead of a function means the whole slot.
         predicates = (each for name in names for each in checked[name].predicates)
         self.projections = {pair: None for each in predicates for pair in each.observed.items()}
 
@@ -56,7 +58,7 @@ class Subjects:
         return view
 
     def is_written_by(self, code: CodeType) -> bool:
-        """Return whether code assigns to a name that they read, or changes its container."""
+        """Return whether `code` assigns to, or mutates, anything by a name that properties read."""
         for one, following in pairwise(dis.get_instructions(code)):
             is_store = one.opname in ("STORE_ATTR", "STORE_GLOBAL")
             is_load = one.opname in ("LOAD_ATTR", "LOAD_GLOBAL")
@@ -69,13 +71,13 @@ class Subjects:
 
 
 class View:
-    """The data of one program that some names lead to."""
+    """The values that can be reached from one program through the attributes in `names`."""
 
     def __init__(self, program: Any, names: set[str]) -> None:
         self.now = program._loop.clock.time.now
         self.names = set(names)
         self.data: list[object] = []  # plain values, in the order of the walk
-        self.ahead = 0  # how far its clock readings lie in the future, as the end of a lease does
+        self.ahead = 0  # how far ahead the latest stored time lies, such as a lease's end
         self.visited: dict[int, object] = {}  # by address
         self.add(program, names)
         for label, value in program._loop.globals.items():
@@ -97,7 +99,7 @@ class View:
     def add_parts(self, value: Any, names: set[str]) -> None:
         shape = program_shape(type(value))
         self.data.append(type(value).__name__)
-        if (base := shape.container) is not None:  # whose methods run none of a subclass's code
+        if (base := shape.container) is not None:  # a built-in, so no subclass code runs
             for item in base.items(value) if issubclass(base, dict) else base.__iter__(value):
                 self.add(item, names)
         names = with_methods(type(value), names)
@@ -124,7 +126,10 @@ def methods_of(kind: type) -> Iterator[tuple[str, CodeType]]:
 
 
 def with_methods(kind: type, names: set[str]) -> set[str]:
-    """Add the names in the methods that are named, as `leader_until` for `is_leader`."""
+    """Return `names` plus the names used by the methods of `kind` that it lists, recursively.
+
+    For example, `is_leader` adds `leader_until` if that method reads `self.leader_until`.
+    """
     methods = [*methods_of(kind)]
     while more := names_in(code for name, code in methods if name in names) - names:
         names = names | more

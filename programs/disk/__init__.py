@@ -1,7 +1,8 @@
-"""A disk for each program: it survives a crash, is part of the state, and changes no real file.
+"""Give each checked asyncio program its own virtual disk.
 
-Read `tree.py` first, which has the data. `calls.py` and `files.py` build `os` and `open` on it, and
-`programs/sqlite/` builds `sqlite3`. `programs/mounting.py` sends a program's calls there.
+The disk survives a crash, is part of the program's state, and never changes a real file.
 
-An *inode* is a file, folder or symbolic link on that disk.
+Read `tree.py` first, which holds the data. `calls.py` and `files.py` implement `os` and `open` on
+the disk, and `programs/sqlite/` implements `sqlite3`. `programs/mounting.py` redirects a program's
+calls to them. An *inode* is a file, folder or symbolic link on the disk.
 """

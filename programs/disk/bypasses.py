@@ -1,12 +1,15 @@
-"""Refuse C code that would look for a program's file in the operating system.
+"""Stop the check with an error if C code would bypass a program's virtual disk.
 
-It would find no such descriptor, no such path, or an outdated real file. The program would then
-fail, or pass, for a reason that no real run has.
+A checked program's files exist only in memory. C code, as in NumPy or pyarrow, asks the operating
+system instead, and would find no file or an outdated real file. The program would then fail, or
+pass, for a reason that no real run has.
 
-The barrier intercepts such C functions, to keep real files from changing. In a program's step, it
-passes the calling frame and the arguments to the entry in `FILE_RULES`. One of its own rules
-`applies` if the call may change a real file. `acts_for_program` leaves out the calls of imports and
-of the checker, and `refuse` ends the check with an error.
+The *barrier*, which keeps checked code from changing real files, already intercepts these C
+functions. During a program's step, it calls the function's entry in `FILE_RULES` with the calling
+frame and the arguments. This module supplies those entries.
+
+`applies` tests whether a call may change a real file. `acts_for_program` is false for calls made by
+imports or by the checker. `refuse` ends the check.
 """
 
 from __future__ import annotations
@@ -44,9 +47,10 @@ def is_own(path: Any) -> bool:
 def refuse_array_file(
     name: str, position: int, frame: FrameType | None, arguments: tuple[Any, ...]
 ) -> None:
-    """NumPy opens a path with `open`, and hands the descriptor to C. Only a real one would do.
+    """Refuse NumPy's `tofile` or `fromfile`, unless the file has a real descriptor for C to use.
 
-    `position` says which argument is the file. A path is refused too, since `open` gives ours.
+    `position` is the index of the file argument. A path is refused too, since NumPy passes it to
+    `open`, which returns a virtual file.
     """
     file = arguments[position] if position < len(arguments) else None
     is_real_file = hasattr(file, "fileno") and is_real(arguments[position].fileno())
@@ -55,7 +59,11 @@ def refuse_array_file(
 
 
 def refuse_arrow_write(rule: Rule, frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
-    """The barrier would stop it too, but advise `open`. pandas passes on only that file's name."""
+    """Refuse a write by pyarrow, and advise `io.BytesIO`.
+
+    The barrier's own error would advise `open`. That does not help, since pandas gives pyarrow only
+    the opened file's name.
+    """
     if applies(rule, arguments) and acts_for_program(frame):
         refuse(rule.name, USE_MEMORY)
 
@@ -68,10 +76,10 @@ def refuse_arrow_open(frame: FrameType | None, arguments: tuple[Any, ...]) -> No
 
 
 def refuse_arrow_look_up(name: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
-    """Refuse a read through pyarrow's local file system of a path that the program has changed.
+    """Refuse to let pyarrow's local file system read a path that the program has changed.
 
-    After the file system comes a path, a list of them, or a selector of a folder. One that is
-    passed by keyword cannot be seen, and counts as "/", which covers every path.
+    The arguments are the file system, and then a path, a list of paths, or a folder selector. A
+    path passed by keyword is not visible here, so it counts as "/", which covers every path.
     """
     system, target, *_ = (*arguments, "/")
     base = ""
@@ -91,11 +99,11 @@ def refuse_own_descriptor(name: str, _frame: object, arguments: tuple[Any, ...])
 
 
 def register_file_rules() -> None:
-    """Give each intercepted function its rule, with the name that users know it by.
+    """Fill `FILE_RULES` with a rule for each intercepted C function.
 
-    The keys are paths such as "pyarrow._fs:FileSystem.move". pyarrow's functions count as writes,
-    except the one through which it opens a path, and the look-ups. `DESCRIPTOR_USES` are the
-    functions of `os` that the disk does not serve, such as `dup2`.
+    The keys look like "pyarrow._fs:FileSystem.move". pyarrow's functions count as writes, except
+    `OPEN_PATH` and the `LOOK_UPS`. `DESCRIPTOR_USES` are the functions of `os` that the virtual
+    disk does not implement, such as `dup2`.
     """
     for path, rule in LIBRARY_FUNCTIONS.items():
         if path.startswith("pyarrow"):

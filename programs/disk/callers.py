@@ -1,10 +1,11 @@
-"""Tell a program's own use of files from that of the machinery around it.
+"""Decide whether a file call goes to the checked program's virtual disk or to the real files.
 
-An import, a traceback or the checker may need a file in the middle of a step. Whether they do
-depends on their caches, so they get the real files, and leave no trace in the state.
+An import, a traceback or the checker may need a file in the middle of a program's step. Whether
+they do depends on their caches, so they must get the real files and leave the program's state
+alone.
 
-Both call the same `open`, so only the stack tells them apart. Each frame has the `Role` of its
-module.
+They call the same `open` as the program does, so only the stack tells the callers apart. Each frame
+has the `Role` of its module.
 """
 
 from __future__ import annotations
@@ -20,11 +21,13 @@ from roamcheck.programs.runtime.environment import INSTALLATION_MODULES
 from roamcheck.programs.runtime.refusals import RUNNING
 
 LOGGERS = ("logging", "loguru", "structlog")
-# These hand a file's descriptor to C code if it has one, and otherwise call its methods.
+# These modules pass a file's descriptor to C code if the file has one, and otherwise call the
+# file's methods.
 DESCRIPTOR_PROBES = ("numpy.lib._format_impl", "numpy.lib.format", "PIL.ImageFile")
 FILE_LAYERS = ("_pyio", "roamcheck.programs.disk.files", "tempfile")
 STEP_MODULE = "roamcheck.programs.program"
-INTERCEPTOR = "roamcheck.nodes.guards.interception"  # has frames only without the C extension
+# This module is on the stack only if the C extension is not in use.
+INTERCEPTOR = "roamcheck.nodes.guards.interception"
 
 
 class Role(Enum):
@@ -33,9 +36,9 @@ class Role(Enum):
     PROGRAM = auto()  # the user's code, its libraries, and the loop that calls them
     HELPER = auto()  # the standard library, such as `pathlib`, which acts for its caller
     MACHINERY = auto()  # the checker, or a reader of installed files, such as `linecache`
-    LOGGER = auto()  # like machinery; what it writes to a program's text file is dropped
-    IMPORTER = auto()  # also the top level of the module is outside the program
-    STEP = auto()  # the frames beyond are the checker's
+    LOGGER = auto()  # like MACHINERY, but its writes to a program's text file are dropped
+    IMPORTER = auto()  # the import system; what an imported module runs is not the program
+    STEP = auto()  # the start of the step; all outer frames are the checker's
 
 
 ROLES: dict[object, Role] = {}  # by the file of a module, or else its name
@@ -49,10 +52,10 @@ def role_of(frame: FrameType) -> Role:
 
 
 def module_role(namespace: dict[str, Any]) -> Role:
-    """Classify the module that has these globals, by its name and by who has supplied it.
+    """Return the role of the module with these globals, judged by its name and origin.
 
-    The user's code comes first, whatever its name. `OWN_PROGRAMS` is the bundled broker, which can
-    be checked like the user's code.
+    The user's code is always PROGRAM, whatever its name. So is `OWN_PROGRAMS`, the bundled broker,
+    which can be checked like the user's code.
     """
     name = str(namespace.get("__name__"))
     origin = origin_of(namespace)
@@ -68,7 +71,7 @@ def module_role(namespace: dict[str, Any]) -> Role:
         return Role.LOGGER
     if origin is Origin.DIAGNOSTIC or name.startswith((*INSTALLATION_MODULES, "inspect")):
         return Role.MACHINERY
-    if origin is Origin.CHECKER:  # the loop calls the function of a callback or a job directly
+    if origin is Origin.CHECKER:  # our loop may call `open` itself, as a callback or job
         return Role.PROGRAM if name.startswith("roamcheck.programs.") else Role.MACHINERY
     return Role.HELPER if origin is Origin.STANDARD else Role.PROGRAM
 
@@ -84,8 +87,9 @@ def is_called_by_program(depth: int = 2) -> bool:
 def acts_for_program(frame: FrameType | None) -> bool:
     """Return whether a file call from `frame` is meant for the program's disk.
 
-    The innermost frame that is no helper decides: program → `pathlib` is, and program → `linecache`
-    → `tokenize` is not. Nor is any call during an import, since all programs share the module.
+    The innermost frame outside a HELPER module decides. So program → `pathlib` uses the disk, but
+    program → `linecache` → `tokenize` does not. No call during an import uses the disk, since all
+    programs share the imported module.
     """
     is_program = False
     previous = None
@@ -103,9 +107,9 @@ def acts_for_program(frame: FrameType | None) -> bool:
 
 
 def user_of_file(frame: FrameType | None) -> str | None:
-    """Return the module that has called a file's method, or None in a thread that C has started.
+    """Return the name of the module that called a file's method, skipping the `FILE_LAYERS`.
 
-    The file's own layers, such as its buffer, are skipped. In such a thread, no frame lies beyond.
+    Return None if no other frame is on the stack, as in a thread that C code has started.
     """
     while frame is not None and frame.f_globals.get("__name__") in FILE_LAYERS:
         frame = frame.f_back

@@ -1,9 +1,9 @@
-"""The system calls on files, served from the running program's disk.
+"""Implement the file functions of `os` and `fcntl` on a checked program's virtual disk.
 
-`pathlib`, `shutil`, `glob` and the rest are written in terms of these. Each has the signature of
-its namesake in `os` or `fcntl`, and fails as on Linux. Permissions are kept, but not enforced.
+`pathlib`, `shutil`, `glob` and the like are built on these functions. Each has the signature of the
+real function, and fails as on Linux. Permissions are stored, but not enforced.
 
-`own_disk()` is the running program's file system, which is in memory. Its methods are:
+`own_disk()` returns the running program's file system, which is in memory. Its methods are:
 
 * `locate(path)` returns a `Place`: the folder, the last name, and the inode or None.
 * `find(path)` and `folder(path)` return the inode of a path or a descriptor, or raise OSError.
@@ -11,12 +11,13 @@ its namesake in `os` or `fcntl`, and fails as on Linux. Permissions are kept, bu
 * `touch(inode)` sets the time of the last change, and `store` also replaces the content.
 
 `fail` raises an OSError, which the program may handle. `refuse` and `refuse_real` end the check.
+`precision.assume` adds an assumption to the verdict, where a real disk may behave differently.
 
-Invariant: a function that changes an inode's content or mode sets its `modified`. States leave out
-a real file that is still in its place and has no such time. And each change is enclosed in
-`lasting`, as those of `store` and `create` are, so that a crash can come before or after it.
+A function that changes an inode's content or mode must do two things:
 
-`precision.assume` has the verdict list a way in which a real disk may differ.
+* Set `inode.modified`. Otherwise the checker's states treat the file as an unchanged real file.
+* Make the change inside `lasting`, as `store` and `create` do, so that the search can try a crash
+  before and after it.
 """
 
 from __future__ import annotations
@@ -65,11 +66,11 @@ CALLS: list[tuple[Any, Any]] = []  # each real function, with its replacement
 
 
 def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Callable[[F], F]:
-    """Return a decorator that lists a function in `CALLS`, to answer these names of `module`.
+    """Return a decorator that registers a function in `CALLS` as the replacement for these names.
 
-    Names that this platform lacks are skipped. Nothing is redirected until a step begins.
-
-    With `by_descriptor`, a call for a real descriptor, such as a terminal's, stays real.
+    Names that `module` lacks on this platform are skipped. Nothing is redirected until a step
+    begins. With `by_descriptor`, a call on a real descriptor, such as a terminal's, goes to the
+    real function.
     """
 
     def register(function: F) -> F:
@@ -87,7 +88,7 @@ def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Call
 def unless_real(original: Any, function: Any) -> Any:
     """Wrap `function`, so that the operating system's own descriptors still go to `original`.
 
-    Those of a program's disk are larger than any real one. As in `fcntl`, a file object may be
+    Virtual descriptors are larger than all real descriptors. As in `fcntl`, a file object may be
     passed in place of its descriptor.
     """
 
@@ -122,7 +123,7 @@ replaces("fstat", by_descriptor=True)(stat)
 
 @replaces("access")
 def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any) -> bool:
-    """Allow anything on a file that exists, except to execute one that has no `x` bit."""
+    """Return whether the file exists and, for `X_OK`, has an `x` bit. All else is allowed."""
     try:
         return bool(stat(path, **options).st_mode & 0o111 or not mode & os.X_OK)
     except OSError:
@@ -131,7 +132,7 @@ def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any)
 
 @replaces("listdir")
 def listdir(path: Any = None) -> list[Any]:
-    """Return the names sorted. A real order is arbitrary, so the verdict states that assumption."""
+    """Return a folder's names, sorted. The verdict lists that order as an assumption."""
     disk = own_disk()
     path = "." if path is None else path
     names = disk.folder(path).names()
@@ -142,7 +143,7 @@ def listdir(path: Any = None) -> list[Any]:
 
 @replaces("scandir")
 def scandir(path: Any = None) -> Entries:
-    """List the whole folder at once. Given a descriptor, the entries' paths are relative to it."""
+    """Return all of a folder's entries. If `path` is a descriptor, their paths are relative."""
     path = "." if path is None else path
     folder = own_disk().folder(path)
     dir_fd, prefix = (path, "") if isinstance(path, int) else (None, path)
@@ -161,7 +162,7 @@ def readlink(path: Any, *, dir_fd: int | None = None) -> Any:
 
 @replaces("getcwd")
 def getcwd() -> str:
-    """Answer without creating a disk: a program that has none is still in the real folder."""
+    """Return the program's working folder, which is the real one if it has no disk yet."""
     disk = running_disk()
     return str(REAL.getcwd()) if disk is None else disk.working.path()
 
@@ -171,7 +172,7 @@ replaces("getcwdb")(lambda: os.fsencode(getcwd()))
 
 @replaces("chdir", "fchdir")
 def chdir(path: Any) -> None:
-    """Move only this program. The checker's process and the other programs stay where they are."""
+    """Change the working folder of this program only, and not that of the checker's process."""
     disk = own_disk()
     disk.working = disk.folder(path)
 
@@ -180,7 +181,7 @@ def chdir(path: Any) -> None:
 
 
 def create(path: Any, dir_fd: int | None, inode: Inode) -> None:
-    """Give a new inode its path. Fails if that is taken, even by a dangling symbolic link."""
+    """Put a new inode at `path`. Fail if the path exists, even as a dangling symbolic link."""
     disk = own_disk()
     disk.create(disk.locate(path, dir_fd, follow=False), inode, path)
 
@@ -200,7 +201,7 @@ def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
 
 @replaces("symlink")
 def symlink(src: Any, dst: Any, target_is_directory: bool = False, *, dir_fd: Any = None) -> None:
-    """Store the path `src` as the content of a new link `dst`. It need not exist."""
+    """Create a symbolic link `dst` that points to `src`, which need not exist."""
     inode = Inode(S_IFLNK | 0o777)
     inode.data = os.fsencode(src) or fail(errno.ENOENT, src, dst)
     create(dst, dir_fd, inode)
@@ -230,7 +231,7 @@ def link(
 
 @replaces("remove", "unlink")
 def unlink(path: Any, *, dir_fd: int | None = None) -> None:
-    """Remove a name that is no folder's. A symbolic link goes itself, and its target stays."""
+    """Remove a file or a symbolic link, but not the link's target. Fail for a folder."""
     place = own_disk().locate(path, dir_fd, follow=False)
     if place.inode is None or isinstance(place.inode, Folder):
         fail(errno.EISDIR if place.inode else errno.ENOENT, path)
@@ -252,8 +253,8 @@ def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
 def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None) -> None:
     """Move `src` to `dst` atomically: all checks come before the first change.
 
-    A file may replace a file, and a folder an empty folder. No folder can move into itself. If both
-    are names of the same inode, both stay.
+    A file may replace a file, and a folder may replace an empty folder. No folder can move into
+    itself. If `src` and `dst` name the same inode, nothing changes.
     """
     disk = own_disk()
     source = disk.locate(src, src_dir_fd, follow=False)
@@ -261,7 +262,7 @@ def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None
     moved = source.inode or fail(errno.ENOENT, src, dst)
     if moved is target.inode:
         return
-    if source.folder is not target.folder:  # real ones may be on different file systems
+    if source.folder is not target.folder:  # real folders may be on different file systems
         disk.clock.precision.assume(disk.clock.name, ONE_FILE_SYSTEM)
     if is_within(target.folder, moved):
         fail(errno.EINVAL, src, dst)
@@ -290,18 +291,18 @@ def is_within(folder: Folder, outer: Inode) -> bool:
 
 @replaces("chmod", "fchmod")
 def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = True) -> None:
-    """Change the permissions. Setting `modified`, to the old time, puts the file in the state."""
+    """Change the permissions. Setting `modified` (to the old time) makes states hold the file."""
     disk = own_disk()
     inode = disk.find(path, dir_fd, follow_symlinks)
     with lasting("disk write"):
         inode.mode = S_IFMT(inode.mode) | S_IMODE(mode)
-        # A `Detail` is a number that states leave out until the program reads one.
+        # A `Detail` is a number that states leave out unless the program reads such numbers.
         inode.modified = inode.modified or Detail(disk.clock, Status(inode).st_mtime_ns)
 
 
 @replaces("chown", "fchown", "lchown")
 def chown(path: Any, uid: int, gid: int, **options: Any) -> None:
-    """Only fail if the file is missing. Owners are not modelled."""
+    """Do nothing, except fail if the file is missing. Owners are not modelled."""
     stat(path, **options)
 
 
@@ -309,7 +310,8 @@ def chown(path: Any, uid: int, gid: int, **options: Any) -> None:
 def utime(path: Any, times: Any = None, *, ns: Any = None, **options: Any) -> None:
     """Set the time of the last write, by default to now. The time of access is not kept.
 
-    A time from the program's clock may be a stand-in for a number; `revealed` returns the number.
+    A time from the program's clock may be an object that imitates a number. `revealed` returns the
+    actual number.
     """
     disk = own_disk()
     inode = stat(path, **options)._inode
@@ -357,7 +359,7 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = N
         refuse_real(os.fsdecode(path))
     elif flags & os.O_TRUNC:
         disk.store(inode, b"")
-    # The other flags have had their effect, and would only tell states apart.
+    # Keep only the flags that still matter. The rest would make equal states look different.
     return disk.add_descriptor(OpenFile(inode, flags & (ACCESS_MODE | os.O_APPEND)))
 
 
@@ -412,7 +414,7 @@ def pwrite(fd: int, data: Any, offset: int) -> int:
 
 @replaces("write")
 def write(fd: int, data: Any) -> int:
-    """Write at the position, and advance it. That of a device such as /dev/null stays 0."""
+    """Write at the file's position, and advance it. A device such as /dev/null stays at 0."""
     opened = own_disk().opened(fd)
     if written := pwrite(fd, data, opened.position):
         end = opened.position + written
@@ -428,7 +430,7 @@ def writev(fd: int, buffers: Iterable[Any]) -> int:
 
 @replaces("lseek", by_descriptor=True)
 def lseek(fd: int, position: int, whence: int) -> int:
-    """Move relative to the start, the position or the end. A position beyond the end is valid."""
+    """Set and return the file's position, which may lie beyond the end of the file."""
     opened = own_disk().opened(fd)
     if whence != os.SEEK_SET:
         position += opened.position if whence == os.SEEK_CUR else opened.inode.size()
@@ -450,12 +452,12 @@ def truncate(path: Any, length: int) -> None:
 
 @replaces("posix_fallocate")
 def posix_fallocate(fd: int, offset: int, length: int) -> None:
-    """Only extend the file. The disk never fills up, so there is no space to reserve."""
+    """Extend the file if needed. The disk never fills up, so there is no space to reserve."""
     truncate(fd, max(offset + length, stat(fd).st_size))
 
 
 @replaces("fsync", "fdatasync", "set_inheritable", "posix_fadvise", by_descriptor=True)
-@replaces("lockf", module=fcntl, by_descriptor=True)  # only another process could hold that lock
+@replaces("lockf", module=fcntl, by_descriptor=True)  # no other process can hold this lock
 def require_open(fd: int, *_: object) -> None:
     """Do nothing but fail for a bad descriptor. Here each write is durable even without `fsync`."""
     own_disk().opened(fd)
@@ -483,17 +485,18 @@ def copy_file_range(
 @replaces("sendfile")
 def sendfile(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
     """Copy between two files of the disk, which is how `shutil.copyfile` may work on Linux."""
-    if is_real(out_fd):  # a socket; asyncio then reads and sends
+    if is_real(out_fd):  # a socket: fail, so that asyncio falls back to reading and sending
         fail(errno.EINVAL)
     return copy_file_range(in_fd, out_fd, count, offset)
 
 
 @replaces("flock", module=fcntl, by_descriptor=True)
 def flock(fd: int, operation: int) -> None:
-    """Release this open file's lock, and then take the one that `operation` asks for, if any.
+    """Release this open file's lock, and then take the lock that `operation` asks for, if any.
 
-    Each program has its own disk, so a conflict means that it has opened the file twice. To wait
-    would block the loop that has to release the other lock, so that ends the check.
+    Each program has its own disk, so a conflict means that the program has opened the file twice.
+    Waiting would block the event loop that must release the other lock. So a conflict ends the
+    check, unless `LOCK_NB` is set.
     """
     disk = own_disk()
     opened = disk.opened(fd)

@@ -1,13 +1,13 @@
-"""`open` on a program's disk.
+"""Implement the built-in `open` and its file objects on a checked program's virtual disk.
 
-What waits in a file's buffer is part of the state, and is lost in a crash. The classes of `io` hide
-their buffers. So these are built on `_pyio`, the standard library's version of them in Python.
+Buffered data is part of the program's state, and is lost in a crash. The C classes of `io` hide
+their buffers, so the classes here are built on `_pyio`, the standard library's Python version of
+`io`. As in `io`, a text file wraps a buffer, which wraps a `FileIO`. Only the `FileIO` touches the
+disk. `posing_as` makes `isinstance` accept each class as the `io` class of the same name.
 
-As in `io`, a text file wraps a buffer, which wraps a `FileIO`. Only the last touches the disk.
-`posing_as` makes `isinstance` take each class for its namesake in `io`.
-
-A file object may outlive its program's crash, or be finalized when the checker discards a copy of
-the program. Invariant: it then changes no disk. `RUNNING.effects` is None outside a program's step.
+A file object may outlive its program's crash. It may also be finalized when the checker discards
+one of its many copies of the program. In both cases it must not change any disk. `RUNNING.effects`
+is None outside a program's step.
 
 `calls` has the disk's versions of `os.read` and the like. The inherited `_checkClosed`,
 `_checkReadable` and `_checkWritable` raise the errors of `io`.
@@ -42,10 +42,10 @@ FLAGS = {
 
 
 class Stream:
-    """Makes each layer of a file print like its namesake in `io`, and close quietly when freed."""
+    """A mixin that makes a file object print like the real class, and close quietly when freed."""
 
     def __del__(self: Any) -> None:
-        """Ignore errors: the descriptor may be lost in a crash, or `__init__` may have failed."""
+        """Close the file, ignoring errors: a crash may have closed it, or `__init__` failed."""
         try:  # noqa: SIM105  # `suppress` would take longer than the call
             self.close()
         except (OSError, ValueError, AttributeError):
@@ -66,13 +66,14 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         self.mode = mode
         self.closefd = closefd  # whether `close` also frees the descriptor
         self._descriptor = descriptor
-        # The open file itself, with its position. It shows if the number is later given to another.
+        # The open file, with its position. Keeping it reveals when the descriptor's number is later
+        # reused for another file.
         self._opened = own_disk().opened(descriptor)
 
     def _is_current(self) -> bool:
-        """Return whether the descriptor is still this file's, on the running program's disk.
+        """Return whether the descriptor still refers to this file, on the running program's disk.
 
-        It is not after a crash, nor in the finalizer of a discarded copy of the program.
+        That is false after a crash, and in the finalizer of a discarded copy of the program.
         """
         disk = running_disk()
         return disk is not None and disk.descriptors.get(self._descriptor) is self._opened
@@ -85,13 +86,14 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return self._descriptor if self._is_current() else fail(errno.EBADF)
 
     def _is_lent(self) -> bool:
-        """Return whether a C library's thread calls, as pyarrow's do while the program waits."""
+        """Return whether the caller is a thread started by a C library, such as pyarrow."""
         return RUNNING.effects is None and not self.closed and user_of_file(sys._getframe()) is None
 
     def fileno(self) -> int:
-        """Hide the descriptor from NumPy and PIL, whose C code could not use it.
+        """Return the descriptor, but raise if the caller is NumPy or PIL.
 
-        They then fall back on the file's methods.
+        Their C code could not use a virtual descriptor. The error makes them call the file's
+        methods.
         """
         self._checkClosed()
         if user_of_file(sys._getframe()) in DESCRIPTOR_PROBES:
@@ -111,10 +113,10 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return True
 
     def read(self, size: int | None = -1) -> bytes:
-        """Read from the position; with a size that is None or negative, all the rest."""
+        """Read up to `size` bytes, or to the end of the file if `size` is None or negative."""
         self._checkReadable()
         is_all = size is None or size < 0
-        if self._is_lent():  # that thread runs no step, so `calls` would find no disk
+        if self._is_lent():  # a library's thread is outside any step, so `calls` finds no disk
             data = self._opened.inode.read(self.tell(), None if is_all else size)
             self._opened.position += len(data)
             return data
@@ -131,7 +133,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return len(data)
 
     def write(self, data: Any) -> int:
-        """Outside a step, drop the data: a discarded copy's buffer flushes as it is freed."""
+        """Write `data`, or drop it outside a step, as when a discarded file flushes its buffer."""
         self._checkWritable()
         return len(data) if RUNNING.effects is None else calls.write(self._usable(), data)
 
@@ -140,12 +142,12 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return self._opened.position
 
     def seek(self, position: int, whence: int = os.SEEK_SET) -> int:
-        if self._is_lent():  # that thread runs no step, so `calls` would find no disk
+        if self._is_lent():  # a library's thread is outside any step, so `calls` finds no disk
             starts = {os.SEEK_CUR: self.tell(), os.SEEK_END: self._opened.inode.size()}
             self._opened.position = starts.get(whence, 0) + position
             return self.tell()
-        # A discarded copy's buffer seeks back over its unread data as it closes. That must not
-        # fail.
+        # When a discarded program's buffer closes, it seeks back over its unread data. That seek
+        # must not fail.
         if RUNNING.effects is None and whence == os.SEEK_CUR:
             return self.tell()
         return calls.lseek(self._usable(), position, whence)
@@ -158,7 +160,7 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
         return size
 
     def close(self) -> None:
-        """Free the descriptor only if it is still ours. After a crash, its number is used again."""
+        """Close the file. Leave the descriptor alone if a crash has freed its number for reuse."""
         if not self.closed and self.closefd and self._is_current():
             calls.close(self._descriptor)
         super().close()
@@ -173,9 +175,10 @@ class BufferedWriter(Stream, pyio.BufferedWriter):  # type: ignore[misc]
     __class__ = posing_as(io.BufferedWriter)
 
     def write(self, data: Any) -> int:
-        """Buffer the data, unless NumPy or PIL would really have written it to the descriptor.
+        """Buffer the data, but flush it if NumPy or PIL would really have bypassed the buffer.
 
-        They come here only because `fileno` fails for them. A crash must not lose more as a result.
+        Those libraries call this method only because our `fileno` fails for them. A crash must not
+        lose more data as a result.
         """
         written = int(super().write(data))
         # On a real disk, `numpy.save` writes past the buffer, unless it has to pickle the array.
@@ -194,7 +197,7 @@ class TextIOWrapper(Stream, pyio.TextIOWrapper):  # type: ignore[misc]
     __class__ = posing_as(io.TextIOWrapper)
 
     def write(self, text: str) -> int:
-        # A log has the real time in it, and would make every state a new one.
+        # Drop what a logger writes: it contains the real time, so no state would ever repeat.
         return len(text) if is_logging(sys._getframe(1)) else int(super().write(text))
 
 
@@ -209,7 +212,7 @@ def open_file(
     closefd: bool = True,
     opener: Any = None,
 ) -> Any:
-    """Answer the built-in `open`: stack a raw file, a buffer and a decoder, as `mode` asks.
+    """Replace the built-in `open`: stack a raw file, a buffer and a decoder, as `mode` asks.
 
     The disk keeps track of the outermost layer, to flush it if the program exits normally.
     """

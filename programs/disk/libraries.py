@@ -1,7 +1,7 @@
-"""The parts of `tempfile` and `dbm` that would not work on a program's disk as they are.
+"""Make `tempfile` and `dbm` work on a checked program's virtual disk.
 
-`tempfile` draws random names, so no state would recur. `dbm`, on which `shelve` is built, opens
-files from C. Both get stubs.
+`tempfile` draws random names, so the program's states would never repeat. `dbm`, on which `shelve`
+is built, opens real files from C. The stubs here replace those parts of the two modules.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ def temporary_names(program: Node) -> Iterator[str]:
 def temporary_folder(program: Node, *_: object) -> str:
     """Return the first of `tempfile`'s candidate folders that exists.
 
-    The original tries each by writing a file, and its answer is cached. So only the first copy of a
-    program would make that write, and would differ from the others.
+    The original function tests a folder by writing a file, and its answer is cached. So only the
+    first run of a program would make that write, and later runs would differ.
     """
     folders = vars(tempfile)["_candidate_tempdir_list"]()
     return str(os.path.abspath(next(filter(os.path.isdir, folders))))
@@ -47,7 +47,8 @@ def temporary_folder(program: Node, *_: object) -> str:
 class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
     """A `dbm.dumb` database that ignores writes once its program has crashed or is discarded.
 
-    Its finalizer, and that of a shelf, write by name. Outside a step, that is a real file.
+    The finalizers of a database and of a shelf open files by name. Outside a step, they would write
+    to real files.
     """
 
     def __init__(self, *arguments: Any) -> None:
@@ -72,13 +73,13 @@ class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
 
 
 def open_database(program: Node, file: Any, flag: str = "r", mode: int = 0o666) -> Database:
-    """Answer `dbm.open` with a `dbm.dumb` database, and refuse an existing one of another kind.
+    """Replace `dbm.open`: return a `dbm.dumb` database, and refuse files in any other format.
 
-    The other kinds of `dbm` are written in C, and would open a real file.
+    The other formats are implemented in C, which would open a real file.
     """
     if flag not in ("r", "w", "c", "n"):
         raise ValueError("Flag must be one of 'r', 'w', 'c', or 'n'")
-    # "n" always makes a new one. `whichdb` returns None if there is no such database.
+    # The flag "n" always creates a new database. `whichdb` returns None if no database exists.
     kind = None if flag == "n" else dbm.whichdb(file)
     if kind is None and flag in "rw":
         raise dbm.error[0]("db file doesn't exist; use 'c' or 'n' flag to create a new db")
@@ -88,15 +89,15 @@ def open_database(program: Node, file: Any, flag: str = "r", mode: int = 0o666) 
 
 
 def open_dumb_database(program: Node, file: Any, flag: str = "c", mode: int = 0o666) -> Database:
-    """Answer `dbm.dumb.open` with the subclass whose finalizer cannot write to a real file."""
+    """Replace `dbm.dumb.open`: return a `Database`, whose finalizer cannot write a real file."""
     return Database(file, mode, flag)
 
 
 def on_own_disk(name: str, replacement: Callable[..., Any]) -> Callable[..., Any]:
     """Return a stub for the function with the dotted `name`, such as "dbm.open".
 
-    It calls `replacement` for the program's own calls. An import, a logger and a model that has
-    asked for the real files get the original.
+    The stub passes the program's own calls to `replacement`. It calls the original function for
+    imports and loggers, and if the model has asked for real files.
     """
     original = resolve_name(name)
 

@@ -1,10 +1,11 @@
-"""The results of `os.stat` and `os.scandir`, which reveal a time or a number only when asked.
+"""Imitate the results of `os.stat` and `os.scandir` for a checked program's virtual disk.
 
-Nearly every use of a path calls `stat`. If that made the time of the last write part of the state,
-a program that saves a file every second would never be in the same state twice.
+Times and inode numbers are computed only when the program reads them. Nearly every use of a path
+calls `stat`. If each call made the time of the last write part of the state, a program that saves a
+file every second would never be in the same state twice.
 
-An inode's `real` is the path of the real one that it began as, or None. `REAL` has the functions
-that still see the real files.
+An inode's `real` is the path of the real file that the inode started from, or None. `REAL` has the
+original functions, which see the real files.
 """
 
 from __future__ import annotations
@@ -24,12 +25,12 @@ FIELDS = ("mode", "ino", "dev", "nlink", "uid", "gid", "size", "atime", "mtime",
 
 
 def posing_as(kind: type) -> Any:
-    """Return a `__class__` with which `isinstance` and `singledispatch` see a class of C."""
+    """Return a `__class__` property that makes `isinstance` and `singledispatch` see `kind`."""
     return property(lambda _: kind)
 
 
 class Status:
-    """An `os.stat_result` with lazy fields. All three times are that of the last write."""
+    """An `os.stat_result` with lazy fields. All three timestamps give the last write."""
 
     __class__ = posing_as(os.stat_result)
     st_blksize = BLOCK_SIZE
@@ -47,7 +48,7 @@ class Status:
 
     @property
     def st_ino(self) -> int:
-        """A real file keeps its number. The program's own get one only when it is first read."""
+        """The inode number: a real file's own, or else a number assigned at the first read."""
         inode = self._inode
         if inode.real:
             return int(REAL.lstat(inode.real).st_ino)
@@ -64,13 +65,14 @@ class Status:
 
     @property
     def st_mtime_ns(self) -> int:
-        """Reading the time of the program's own write makes the absolute time part of the state.
+        """The time of the last write, in nanoseconds.
 
-        An unchanged file has its real time. An unchanged folder has `EPOCH`, when clocks start.
+        If the program made that write, reading this makes the absolute time part of the state. An
+        unchanged file has its real time. An unchanged folder has `EPOCH`, at which clocks start.
         """
         if self._modified:
             return self._modified.read()
-        # Other processes change a real folder, such as /tmp, during the check.
+        # Never use a real folder's time: other processes change /tmp, say, during the check.
         is_real_file = self._inode.real and not isinstance(self._inode, Folder)
         return int(REAL.lstat(self._inode.real).st_mtime_ns) if is_real_file else EPOCH
 
@@ -100,7 +102,7 @@ class Status:
 
 
 class Entry:
-    """An `os.DirEntry`. If a descriptor was scanned, `path` is relative to that, `dir_fd`."""
+    """An imitation of `os.DirEntry`. If `dir_fd` is set, `path` is relative to that folder."""
 
     __class__ = posing_as(os.DirEntry)
 
@@ -145,7 +147,7 @@ class Entry:
 
 
 class Entries:
-    """The iterator and context manager that `os.scandir` returns. It holds only what is left."""
+    """The iterator and context manager that `os.scandir` returns. It drops yielded entries."""
 
     def __init__(self, entries: list[Entry]) -> None:
         self._left = entries[::-1]

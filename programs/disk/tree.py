@@ -1,18 +1,18 @@
-"""The files of one program: the real ones, with its own changes laid over them.
+"""Store a checked program's virtual disk: its own changes, in memory, laid over the real files.
 
-A name is looked up in the real folder only if the program has not used it yet, and a real file is
-read only when its data is needed. So a state has just what differs from the real file system.
+A name is looked up in the real folder only if the program has not used that name yet. A real file
+is read only when its data is needed. So the checker's states hold only what differs from the real
+file system.
 
 Invariants:
 
 * Real files are only read, through `REAL`, whose functions are never redirected to a disk.
-* A look-up caches an inode in its folder, but that is no change: states have only `Folder.changes`.
-* Descriptors and inode numbers are the lowest that are free, so a loop can return to a known state.
-* A crash keeps the files, and loses all that is open.
+* A look-up caches an inode in its folder. States ignore that cache, and hold only `Folder.changes`.
+* A new descriptor or inode number is the lowest free number, so that states can repeat.
+* A crash keeps the files, but loses descriptors, buffers and open transactions.
 
-Each method `compared` returns the parts by which the checker tells two states apart.
+Each `compared` method returns the parts by which the checker tells two states apart.
 `RUNNING.effects` is the record of the running program's step, and None between steps.
-
 `lasting("disk write")` encloses one atomic change, before or after which a crash may be tried.
 `refuse` and `stop` end the check, whereas `fail` raises an OSError that the program may handle.
 """
@@ -47,7 +47,7 @@ REAL = SimpleNamespace(
         name: unredirected(getattr(os, name)) for name in ("lstat", "listdir", "readlink", "getcwd")
     },
 )
-MAX_LINKS = 40  # in one path, as on Linux
+MAX_LINKS = 40  # the most symbolic links to follow in one path, as on Linux
 BYPASS = "it cannot see the program's own disk; use open() or sqlite3.connect()"
 NEVER_LOST = "a crash of {} loses no flushed data, even without fsync, and tears no single write"
 WHOLE_INIT = "no crash falls between the disk writes in __init__ of {}"
@@ -56,7 +56,7 @@ WHOLE_INIT = "no crash falls between the disk writes in __init__ of {}"
 class Detail:
     """A number that keeps growing and that few programs read, such as the time of a write.
 
-    It is part of the state only together with the absolute time, which reading it asks for.
+    States include the number only if they include the absolute time. Reading it switches both on.
     """
 
     def __init__(self, clock: Clock, value: int) -> None:
@@ -64,7 +64,7 @@ class Detail:
         self.value = value
 
     def read(self) -> int:
-        """Hand the number to the program. States must then hold it, so the search may restart."""
+        """Return the number. States must include it from now on, so the search may restart."""
         self.clock.readings.need_absolute()
         return self.value
 
@@ -74,13 +74,13 @@ class Detail:
 
 
 class Inode:
-    """A file, a folder or a symbolic link. `real` is the path of the real one that it began as."""
+    """A file, folder or symbolic link. `real` is its path on the real disk, if it has one."""
 
     def __init__(self, mode: int, real: str | None = None) -> None:
         self.mode = mode  # its type and permissions, as in `st_mode`
         self.real = real
-        self.data: bytes | None = None if real else b""  # None: that of the real one
-        self.modified: Detail | None = None  # the time of the last write; None: the real one's
+        self.data: bytes | None = None if real else b""  # None: read the real file
+        self.modified: Detail | None = None  # the time of the last write; None if unchanged
         self.links = 1  # how many names it has; 0 once it is deleted
         self.number = 0  # given when `st_ino` is first read
 
@@ -98,13 +98,13 @@ class Inode:
         return int(REAL.lstat(self.real).st_size) if self.data is None else len(self.data)
 
     def compared(self) -> tuple[object, ...]:
-        """The real path stands for unchanged data, so a large file adds nothing to states."""
+        """Return the inode's state. Unchanged data appears only as its real path, however large."""
         origin = self.real and portable(self.real)
         return self.mode, origin, self.data, self.modified, self.links, self.number
 
 
 class Folder(Inode):
-    """`entries` has the names that were used, and overrides the real folder.
+    """A folder. `entries` has the names that the program has used, and overrides the real folder.
 
     The root is its own `parent`.
     """
@@ -117,7 +117,7 @@ class Folder(Inode):
         self.name = ""
 
     def get(self, name: str) -> Inode | None:
-        """Look a name up. A real entry is cached, so that all its users share one inode."""
+        """Return the inode called `name`, or None. A real entry is cached on first use."""
         if name in self.entries:
             return self.entries[name]
         if name in (".", ".."):
@@ -127,7 +127,7 @@ class Folder(Inode):
         return found
 
     def real_entry(self, name: str) -> Inode | None:
-        """Return a new inode for the real folder's entry, whatever the program has done."""
+        """Return a new inode for `name` in the real folder, ignoring the program's changes."""
         if self.real is None:
             return None
         path = f"{self.real.rstrip('/')}/{name}"
@@ -145,14 +145,14 @@ class Folder(Inode):
             inode.name = name
 
     def remove(self, name: str) -> None:
-        """Hide a real entry behind None. One that the program has made leaves no trace."""
+        """Delete an entry. If the real folder has that name, store None to hide it."""
         if self.real_entry(name) is None:
             del self.entries[name]
         else:
             self.entries[name] = None
 
     def names(self) -> list[str]:
-        """Merge the real names with the program's own, and leave out those that it has deleted."""
+        """Return the sorted names, real or created, without those that the program has deleted."""
         names = {*self.entries, *(REAL.listdir(self.real) if self.real else ())}
         return sorted(name for name in names if self.entries.get(name, True))
 
@@ -187,9 +187,9 @@ class OpenFile:
 
 
 class Life:
-    """Stands for one copy of a program, from its start to its crash.
+    """A token for one run of a program, from its start to its crash.
 
-    Only its identity matters. An open database keeps it, to notice that its program is gone.
+    Only its identity matters. An open database keeps the token, to notice when that run has ended.
     """
 
 
@@ -227,9 +227,10 @@ class Disk:
         """Begin as a view of the real files, in the checker's working folder, with nothing open."""
         self.clock = clock  # the program's, which dates its writes
         self.root = self.working = Folder(stat.S_IFDIR | 0o755, "/")
-        self.life = Life()  # a crash replaces it, by which open databases notice
+        self.life = Life()  # replaced at each crash, so that open databases notice
         self.descriptors: dict[int, OpenFile] = {}
-        # The connections to SQLite that hold a lock. They keep it if the program drops them.
+        # The SQLite connections that hold a lock. The lock stays even if the program drops the
+        # connection.
         self.transactions: list[LockHolder] = []
         # The SQLite cursors that have rows left. An unfinished query holds a read lock, which other
         # connections find here. The set is weak, because dropping a cursor ends that lock.
@@ -246,7 +247,8 @@ class Disk:
         changes = {portable(path): inode for path, inode in self.root.changes()}
         opened = tuple(sorted(self.descriptors.items()))
         databases = (*self.transactions, *self.logs)
-        # `life` has no content. What counts is which open databases refer to this very one.
+        # `life` has no content, but the comparison sees which open databases refer to the current
+        # one.
         return self.life, self.working, opened, databases, *sorted(changes.items())
 
     def written(self) -> Iterator[tuple[str, bytes | None]]:
@@ -272,15 +274,16 @@ class Disk:
                 stream.close()
 
     def add_stream(self, stream: T) -> T:
-        """Note a file object for `close_streams`; weakly, so that dropping it still closes it."""
+        """Register a file for `close_streams`. The reference is weak, so dropping it closes it."""
         self.streams[id(stream)] = stream
         return stream
 
     def refuse_bypass(self, name: str, frame: FrameType | None, file: Any) -> None:
-        """Refuse C code that would see the real file in place of the program's own.
+        """End the check if C code would see the real file in place of the program's version.
 
-        `frame` is about to call `name`, such as "io.FileIO", on the path or descriptor `file`. That
-        may pass if the program has not changed the file, or if this module is the caller.
+        `frame` is about to call `name`, such as "io.FileIO", on the path or descriptor `file`. The
+        call is allowed if the program has not changed the file, or if the program is not the
+        caller.
         """
         if frame is None or frame.f_globals is globals() or not acts_for_program(frame):
             return
@@ -289,7 +292,7 @@ class Disk:
 
     def differs_at(self, file: Any) -> bool:
         """Return whether the operating system has other content for this path or descriptor."""
-        if isinstance(file, int):  # it knows none of this disk's descriptors
+        if isinstance(file, int):  # the operating system knows no virtual descriptor
             return not is_real(file)
         name = os.fsdecode(file)
         # The program's `chdir` does not move the real process, so a relative path leads elsewhere.
@@ -297,18 +300,18 @@ class Disk:
             return True
         path = os.path.normpath(os.path.join(self.working.path(), name)).rstrip("/") + "/"
         for changed, inode in self.root.changes():
-            # Any change at or below the path counts. One above it counts only if that folder was
-            # deleted, created or moved.
+            # Any change at or below the path counts. A change above the path counts only if that
+            # folder was deleted, created or moved.
             is_replaced = inode is None or inode.real != changed
             if f"{changed}/".startswith(path) or (is_replaced and path.startswith(f"{changed}/")):
                 return True
         return False
 
     def touch(self, *inodes: Inode) -> None:
-        """Stamp changed inodes with the program's time, which also makes them part of the state.
+        """Set the inodes' `modified` to the program's time, which makes them part of the state.
 
-        From the first write on, the verdict states what it assumes of crashes. And `has_written`
-        has the guards refuse a property that uses files, since it would see the real ones.
+        Also add the assumptions about crashes to the verdict, and set `has_written`. From then on,
+        a property that uses files is refused, since it would see the real files.
         """
         effects: Any = RUNNING.effects
         effects.precision.assume(effects.name, NEVER_LOST)
@@ -337,11 +340,11 @@ class Disk:
     # ---- paths -----------------------------------------------------------------------------------
 
     def locate(self, path: Any, dir_fd: int | None = None, follow: bool = True) -> Place:
-        """Follow a path. Raises OSError unless all but its last name exist.
+        """Return where a path leads. Raises OSError if a folder on the way is missing.
 
         A relative path starts at the open folder `dir_fd`, or else at the working folder. Symbolic
-        links are followed; one at the end only with `follow`, or before a final slash. Output
-        paths, such as /dev/stdout, lead to a device that discards what it gets.
+        links are followed, but a final link only with `follow` or a trailing slash. Output paths,
+        such as /dev/stdout, lead to a device that discards its input.
         """
         text = os.fsdecode(path)
         if "\0" in text:
@@ -401,7 +404,7 @@ class Disk:
         return descriptor
 
     def opened(self, descriptor: int) -> OpenFile:
-        """Look a descriptor up. A closed one is the program's error; a real one ends the check."""
+        """Return a descriptor's open file. Raise OSError if closed, and end the check if real."""
         if descriptor >= 0 and is_real(descriptor):
             refuse_real(f"the real descriptor {descriptor}")
         return self.descriptors.get(descriptor) or fail(errno.EBADF)
@@ -429,7 +432,7 @@ def fail(code: int, path: Any = None, other: Any = None) -> NoReturn:
 
 
 def refuse_real(what: str) -> NoReturn:
-    """Stop the check, naming the line that uses a real file, which no state could restore."""
+    """End the check because the program uses a real file, which the checker cannot restore."""
     place = find_caller(sys._getframe(1)).place
     stop(f"uses {what} {place}, which is not on its own disk; {USE_REAL_FILES}")
 
@@ -441,7 +444,7 @@ def running_disk() -> Disk | None:
 
 
 def own_disk() -> Disk:
-    """Return the running program's disk, made on first use: most programs' states need none."""
+    """Return the running program's disk. It is created on first use, as most programs need none."""
     effects: Any = RUNNING.effects
     loop = effects.node._loop
     if loop.disk is None:

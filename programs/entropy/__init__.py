@@ -1,5 +1,6 @@
-"""A program's own randomness and identifiers, however it has reached the functions.
+"""Replace a checked program's random numbers and UUIDs with values that the checker controls.
 
 Read `draws.py` first, which decides what values are tried. `generators.py` and `identifiers.py`
-build `random` and `uuid` on it. `serving.py` sends a program's calls there.
+build `random` and `uuid` on it. `serving.py` redirects a program's calls to them, however the
+program imported the functions.
 """

@@ -1,17 +1,19 @@
-"""Which values a random draw has.
+"""Decide which values the checker tries when a program asks for a random value (a *draw*).
 
-One random value would stand for all, and differ between the copies of a program. To try every value
-is possible only for small draws. So there are three kinds, and the verdict states the last two:
+A really random value would test only one case, and would differ when the step is repeated. Trying
+every value is possible only for small ranges. So a draw is one of three kinds. The first two are
+*choices*: the checker runs the step once for each option.
 
-* A small draw is a choice among all its values.
-* A real number, or a number from a wider range, is a choice between its extremes. That leaves no
-  trace in the state, so a loop with jitter still closes its cycle.
-* An identifier is *fresh*: it comes from a sequence of the node's own, whose position is part of
-  the state and survives a crash. A constant would hide bugs: if a retry has the same key as the
-  first request, a server that would charge twice discards it.
+* A small range, such as `randrange(6)`, is a choice among all its values.
+* A real number, or a wider range, is a choice between its two extremes. This adds nothing to the
+  state, so a loop with jitter still returns to a known state.
+* An identifier gets a *fresh* value: the next in the node's own pseudo-random sequence. The
+  position in that sequence is part of the state, and survives a crash. A constant would hide bugs:
+  a server that charges twice for a retry with a new key would see the same key, and discard the
+  retry.
 
-At a *choice*, the checker runs the step once for each option. Invariant: a draw depends only on the
-node's name, its state and these choices, so a step that is run again draws the same.
+The verdict lists the last two kinds as assumptions. A draw depends only on the node's name, its
+state and the choices, so a repeated step draws the same values.
 """
 
 from __future__ import annotations
@@ -34,10 +36,11 @@ if TYPE_CHECKING:
     from roamcheck.programs.runtime.loop import Loop
 
 T = TypeVar("T")
-MAX_OPTIONS = 16  # of a draw whose values are all tried
-MAX_RANGE = 10_000  # a wider range is taken to be one of identifiers
-MAX_COMBINATIONS = 128  # of the draws in one step, which runs once for each
-MAX_EXCESS = 8  # draws beyond these that are not fresh
+MAX_OPTIONS = 16  # a draw with at most this many values tries them all
+MAX_RANGE = 10_000  # a draw from a wider range counts as an identifier
+MAX_COMBINATIONS = 128  # the most combinations of drawn values to try in one step
+# Past `MAX_COMBINATIONS`, this many draws get their greatest value. Later draws get fresh values.
+MAX_EXCESS = 8
 # The extremes of `random.random`. With 0 itself, `random() > rate` would fail for a rate of 0.
 FRACTIONS = {"almost 0": 2**-53, "almost 1": 1 - 2**-53}  # by their names in a trace
 SOURCES = (
@@ -57,7 +60,7 @@ TOO_MANY = "only one value of the draw {place} is tried in {{}}, because its ste
 
 
 class Draws:
-    """The draws of one step. `effects` is the checker's record of it, which makes the choices."""
+    """Answers the random draws of one step. `effects`, the step's record, makes the choices."""
 
     def __init__(self, effects: Any) -> None:
         self.effects = effects
@@ -68,16 +71,17 @@ class Draws:
         self.excess = 0  # how many draws could not be choices
 
     def assume(self, assumption: str) -> None:
-        """Have the verdict state what was not tried.
+        """Add an assumption to the verdict, saying which values were not tried.
 
-        "{place}" becomes the line that draws, and "{}" later becomes the names of the programs.
+        In its text, "{place}" becomes the line that draws, and "{}" later becomes the programs'
+        names.
         """
         if "{place}" in assumption:
             assumption = assumption.format(place=find_caller(sys._getframe()).place)
         self.effects.precision.assume(self.effects.name, assumption)
 
     def fresh_bytes(self, size: int, assumption: str = IDENTIFIERS) -> bytes:
-        """Hash the node's name and a counter, so that values look random but can be repeated."""
+        """Return the next `size` fresh bytes: a hash of the node's name and a counter."""
         self.assume(assumption)
         self.loop.draws += 1
         return shake_128(f"{self.effects.name} {self.loop.draws}".encode()).digest(size)
@@ -88,21 +92,23 @@ class Draws:
         return int.from_bytes(self.fresh_bytes(size, assumption)) % limit
 
     def reason_not_to_choose(self, count: int) -> str | None:
-        """Return the assumption to state if a choice among so many options cannot be tried.
+        """Return why a choice among `count` options cannot be tried, or None if it can.
 
-        A constructor cannot branch, and a step has a limit on its combinations. None means it can.
+        A constructor cannot make choices, and a step may have only `MAX_COMBINATIONS` combinations.
+        The reason is worded as an assumption for the verdict.
         """
         if count > 1 and self.effects.event not in MAY_BRANCH:
             return IN_CONSTRUCTOR
-        # This also ends a loop that draws until it likes the result.
+        # The limit also ends a loop that redraws until it gets an acceptable value.
         return TOO_MANY if self.combinations * count > MAX_COMBINATIONS else None
 
     def one_number(self, limit: int, reason: str) -> int:
-        """Return the only number below `limit` that is tried, where `reason` forbids a choice.
+        """Return a single number below `limit`, for a draw that `reason` keeps from being a choice.
 
-        A loop that keeps drawing the shortest sleep stays within one step. The longest ends that
-        step, and leaves no trace in the state. So a step with too many draws first gets the
-        greatest number. If it keeps drawing, it may be waiting for another, and gets fresh ones.
+        If the step has too many draws, the first `MAX_EXCESS` excess draws get the greatest number.
+        That ends a loop of random sleeps, which would stay within one step if it kept drawing the
+        shortest sleep. It also adds nothing to the state. All other draws get fresh numbers, since
+        the program may be waiting for a different value.
         """
         self.excess += 1
         if reason != TOO_MANY or self.excess > MAX_EXCESS:
@@ -117,7 +123,7 @@ class Draws:
         return chosen
 
     def extreme(self, least: T, greatest: T) -> T:
-        """Choose one end of a range, and have the verdict say that nothing between was tried."""
+        """Return either end of a range, and note in the verdict that no other value was tried."""
         if least == greatest:
             return least
         self.assume(EXTREMES)
@@ -138,7 +144,7 @@ class Draws:
         return self.choose([*map(value, numbers)])
 
     def fraction(self) -> float:
-        """Answer `random.random`: almost 0 or almost 1, so `random() < rate` goes both ways."""
+        """Return almost 0 or almost 1 for `random.random`, so `random() < rate` goes both ways."""
         if reason := self.reason_not_to_choose(2):
             return self.one_number(2**53, reason) / 2**53
         return FRACTIONS[self.extreme(*FRACTIONS)]
@@ -152,10 +158,11 @@ RUNNING = Running()
 
 
 def outside_caller() -> tuple[FrameType, str]:
-    """Return the frame that asks for a random value or the time, and any function on the way.
+    """Return the frame that asks for a random value or the time, and the function that it called.
 
-    That is the first frame outside `SOURCES`, which only pass a request on. If it has called
-    `uuid.uuid4`, which calls `os.urandom`, the function is "uuid.uuid4". A direct call gives "".
+    The frame is the first outside the modules in `SOURCES`, which only pass a request on. If it
+    called `uuid.uuid4`, which calls `os.urandom`, the function is "uuid.uuid4". For a direct call,
+    the function is "".
     """
     frame = sys._getframe(1)
     name = ""
@@ -167,17 +174,18 @@ def outside_caller() -> tuple[FrameType, str]:
 
 
 def current_draws(name: str) -> Draws | None:
-    """Return the running program's draws, or None if this call of `name` gets the real result.
+    """Return the running step's `Draws`, or None if this call of `name` gets the real result.
 
-    Real results go to other threads, imports, the checker and diagnostic code such as logging. They
-    also go to a program that calls a function which the model lists in `harmless`.
+    Other threads, imports, the checker and diagnostic code such as logging get real results. So
+    does a program, if the model lists the function in `harmless`.
     """
     draws = RUNNING.draws
     if draws is None or CURRENT.value is not draws.effects:  # as during an import
         return None
     frame, outer_name = outside_caller()
     origin = origin_of(frame.f_globals)
-    # The checker samples choices in the midst of a step. A loop may run `uuid4` as a job.
+    # The checker's own calls during a step stay real. But our event loop counts as the program,
+    # since it may call `uuid4` directly, as an executor's job.
     is_program = module_of(frame).startswith(("roamcheck.programs.", OWN_PROGRAMS))
     is_checker = origin is Origin.CHECKER and not is_program
     if is_checker or origin is Origin.DIAGNOSTIC:

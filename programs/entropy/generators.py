@@ -1,17 +1,20 @@
-"""The generators of the module `random`, as a program sees them.
+"""Replace the methods of `random.Random`, so that the checker controls a program's random values.
 
-A generator that was given a seed is deterministic, and is left alone. Any other stands for all
-sequences: its results are the program's draws, and its own state never changes. The module's global
-generator is of the second kind until the program seeds it, and then is one of the program's own.
+A generator with a seed is deterministic, and is left alone. An unseeded generator could give any
+sequence, so its results come from `Draws` and its own state never changes. The global generator of
+`random` is unseeded until a program seeds it. That program then gets a private generator.
 
-Most methods are built on `random`, `getrandbits` and `_randbelow`. The others here would loop for
-ever on extremes, miss values, or show indices in a trace.
+Most methods are built on `random`, `getrandbits` and `_randbelow`. Some others are replaced too,
+since they would loop for ever on extreme values, miss values, or show indices in a trace.
 
-`below(n)`, `fraction()` and `extreme(a, b)` are choices. `fresh_number(n)` serves for identifiers,
-and where `reason_not_to_choose` objects, as when there are too many combinations. The verdict
-states the reason.
+`Draws` gives values in two ways:
 
-Invariant: where `current_draws` returns None, the caller is no program, and gets the real method.
+* `below(n)`, `fraction()` and `extreme(a, b)` make a *choice*: the step is run once for each
+  option.
+* `fresh_number(n)` gives one *fresh* value, from the node's own repeatable sequence. It is used for
+  identifiers, and if `reason_not_to_choose` rules out a choice. The verdict states the reason.
+
+If `current_draws` returns None, the caller is not a program, and must get the real method.
 """
 
 from __future__ import annotations
@@ -34,34 +37,35 @@ from roamcheck.programs.runtime.time.readings import ABSOLUTE
 from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
 
 NATIVE: dict[str, Any] = dict(vars(_random.Random))
-# As long as the seed that Python takes from the system.
+# A fixed substitute for the seed that Python takes from the system. It has the same length.
 SYSTEM_SEED = int.from_bytes(shake_128().digest(4 * WORDS))
-MIN_ALPHABET = 10  # characters, from which tokens are made
-SAMPLES = 1_000  # of a distribution, whose least and greatest stand for its extremes
+MIN_ALPHABET = 10  # at least this many characters count as an alphabet for random tokens
+SAMPLES = 1_000  # the number of samples from which a distribution's extremes are taken
 DISTRIBUTIONS = (
     *("gauss", "normalvariate", "lognormvariate", "expovariate", "vonmisesvariate"),
     *("gammavariate", "betavariate", "paretovariate", "weibullvariate"),
 )
-# With `latency`, a tick must divide each delay. The other distributions have bounds to keep to.
+# The distributions whose extremes are rounded, because with `latency` each delay must be a multiple
+# of the clock's tick. The other distributions have bounds that rounding could cross.
 ROUNDED = ("gauss", "normalvariate", "expovariate")
 ONE_SEED = "only one seed of the random numbers {place} is tried in {{}}"
-SEEDED: WeakValueDictionary[int, Any] = WeakValueDictionary()  # the generators, by address
-UNSEEDED_STATES: set[int] = set()  # as hashes
+SEEDED: WeakValueDictionary[int, Any] = WeakValueDictionary()  # by the generator's address
+UNSEEDED_STATES: set[int] = set()  # the hashes of the states of unseeded generators
 
 
 # ---- Which generators have a seed ----------------------------------------------------------------
 
 
 def is_seeded(generator: Any) -> bool:
-    """Return whether code has given a generator its seed, as in `Random(42)`, and remember that.
+    """Return whether code has seeded a generator, as in `Random(42)`, and remember the answer.
 
-    It may date from an import. While it is unused, its state shows whether the seed was shorter
-    than the system's. One that was used before any step had seen it counts as unseeded, which
-    covers its values.
+    The generator may have been created during an import. If it is still unused, its state shows
+    whether its seed was shorter than a system seed. If it was used before any step saw it, it
+    counts as unseeded, which covers the values that a seed would give.
     """
     state = NATIVE["getstate"](generator)
     is_unused = state[0] == 2**31 and state[-1] == WORDS
-    # A global generator has each program's state in turn, so its address alone cannot decide.
+    # A generator in a global holds each program's state in turn, so its address cannot decide.
     if not (has_short_seed(state) if is_unused else id(generator) in SEEDED):
         UNSEEDED_STATES.add(hash(state))
     if hash(state) in UNSEEDED_STATES:
@@ -71,12 +75,12 @@ def is_seeded(generator: Any) -> bool:
 
 
 def source_of(generator: Any, method: str) -> Any:
-    """Return the `Draws` that answer a call of a generator's method, or else a real generator.
+    """Return what answers a call of a generator's method: the step's `Draws`, or a real generator.
 
-    The real one is `generator` itself, or the program's own after `random.seed(1)`. A
+    The real generator is `generator` itself, or the program's private one after `random.seed(1)`. A
     `SystemRandom` is left alone if the user has stubbed its source of bytes.
     """
-    name = "random.Random"  # as `harmless` has it
+    name = "random.Random"  # the name under which `harmless` would list this call
     if generator is GLOBAL_RANDOM:
         name = f"random.{method}"
     elif isinstance(generator, SystemRandom):
@@ -103,10 +107,11 @@ def seeded(seed: object) -> Random:
 
 
 def seed(generator: Any, value: object = None) -> None:
-    """Make a generator deterministic or, with None, let the program's draws answer for it again.
+    """Seed a generator. With None, mark it as unseeded, so that `Draws` answers for it again.
 
-    All programs share the global generator, so seeding it puts a private one on the program's loop.
-    Any other gets `SYSTEM_SEED` for None: it counts as no seed, yet is the same in each run.
+    All programs share the global generator, so seeding it gives the program a private generator
+    instead. Any other generator gets `SYSTEM_SEED` for None. That counts as no seed, yet is the
+    same in each run.
     """
     is_global = generator is GLOBAL_RANDOM
     draws = current_draws("random.seed" if is_global else "random.Random")
@@ -124,13 +129,13 @@ def seed(generator: Any, value: object = None) -> None:
     elif value is None:
         NATIVE["seed"](generator, SYSTEM_SEED)
     else:
-        is_seeded(generator)  # notes the state that other programs still have
+        is_seeded(generator)  # first classify the old state, which other programs still have
         NATIVE["seed"](generator, value)
         SEEDED[id(generator)] = generator
 
 
 def getstate(generator: Any) -> Any:
-    """Give all unseeded generators one fixed state, by which `setstate` recognizes them."""
+    """Return a generator's state. All unseeded generators give one state that `setstate` knows."""
     source = source_of(generator, "getstate")
     return NATIVE["getstate"](seeded(SYSTEM_SEED) if isinstance(source, Draws) else source)
 
@@ -147,13 +152,13 @@ def setstate(generator: Any, state: Any) -> None:
 
 
 def fraction(generator: Any) -> Any:
-    """Answer `Random.random`: with the extremes if unseeded, and else with its real next number."""
+    """Replace `Random.random`: give almost 0 or 1 if unseeded, and else the real next number."""
     source = source_of(generator, "random")
     return source.fraction() if isinstance(source, Draws) else NATIVE["random"](source)
 
 
 def getrandbits(generator: Any, count: int) -> Any:
-    """Answer with a draw if the generator is unseeded, and else with its real next bits."""
+    """Replace `Random.getrandbits`: use `Draws` if unseeded, and else the real next bits."""
     source = source_of(generator, "getrandbits")
     if isinstance(source, Draws):
         return bits(source, None, None, count)
@@ -169,21 +174,20 @@ NATIVE_METHODS: dict[str, Callable[..., Any]] = {
 }
 
 
-# ---- The methods that are written in Python ------------------------------------------------------
-# Each gets the draws, the original function, and its arguments.
+# Each replacement gets the step's `Draws`, the original method, and that method's arguments.
 
 
 def bits(draws: Draws, _original: Any, _generator: Any, k: int) -> Any:
-    """Draw `k` bits: `getrandbits(2)` tries all four values, and `getrandbits(8)` one fresh one."""
+    """Draw `k` bits. `getrandbits(2)` tries all four values, `getrandbits(8)` one fresh value."""
     NATIVE["getrandbits"](seeded(0), k)  # raises for a wrong argument
-    # Whole bytes are a part of an identifier, however few they are.
+    # A whole number of bytes counts as part of an identifier, even a single byte.
     return draws.below(2**k) if k % 8 or not k else draws.fresh_number(2**k)
 
 
 def is_alphabet(population: Sequence[Any]) -> bool:
-    """Guess whether draws from this spell a token, as with `string.ascii_letters`.
+    """Guess whether `population` is an alphabet for random tokens, like `string.ascii_letters`.
 
-    Tokens must be distinct. The extremes would give "aaaa" again and again.
+    Tokens must be distinct, but choosing between extremes would give "aaaa" again and again.
     """
     if len(population) < MIN_ALPHABET or not isinstance(population, Sequence):
         return False
@@ -197,7 +201,7 @@ def fresh_generator(draws: Draws, assumption: str) -> Random:
 
 
 def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
-    """Choose among the items, so that a trace shows them. A token's character is fresh instead."""
+    """Replace `choice`: try the items, shown as such in a trace. An alphabet gives a fresh item."""
     if not len(seq):
         return original(generator, seq)  # raises
     if is_alphabet(seq):
@@ -208,14 +212,14 @@ def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
 def randrange(
     draws: Draws, original: Any, _generator: Any, start: Any, stop: Any = None, step: Any = 1
 ) -> Any:
-    """Draw from the range itself, so that a trace of `randrange(5, 8)` shows 5, 6 or 7."""
+    """Replace `randrange`, so that a trace of `randrange(5, 8)` shows 5, 6 or 7, not an index."""
     original(seeded(0), start, stop, step)  # raises for wrong arguments
     numbers = range(int(start)) if stop is None else range(int(start), int(stop), int(step))
     return draws.below(numbers.index(numbers[-1]) + 1, numbers.__getitem__)  # `len` may overflow
 
 
 def shuffle(draws: Draws, original: Any, generator: Any, x: Any) -> None:
-    """Try every order if there are few, through the original's draws. Otherwise try one."""
+    """Replace `shuffle`: try every order if there are few, and otherwise just one order."""
     reason = draws.reason_not_to_choose(math.factorial(min(len(x), MAX_OPTIONS)))
     original(fresh_generator(draws, reason) if reason else generator, x)
 
@@ -223,9 +227,9 @@ def shuffle(draws: Draws, original: Any, generator: Any, x: Any) -> None:
 def sample(
     draws: Draws, original: Any, generator: Any, population: Any, k: int, *, counts: Any = None
 ) -> Any:
-    """Let the original choose each item. For a token, or with too many outcomes, try just one."""
+    """Replace `sample`: each item is a choice. For a token, or too many outcomes, try just one."""
     original(seeded(0), population, k, counts=counts)  # raises for wrong arguments
-    if counts is None:  # otherwise the original calls this again, without them
+    if counts is None:  # with `counts`, the original calls `sample` again without them
         count = math.perm(len(population), k)
         if reason := IDENTIFIERS if is_alphabet(population) else draws.reason_not_to_choose(count):
             generator = fresh_generator(draws, reason)
@@ -263,7 +267,7 @@ def choices(
 
 
 def binomial(draws: Draws, original: Any, _generator: Any, n: int = 1, p: float = 0.5) -> Any:
-    """Draw a count from 0 to `n`, unless `p` leaves only one. The original checks the arguments."""
+    """Draw a count from 0 to `n`, unless `p` is 0 or 1. `original` checks the arguments."""
     certain = original(seeded(0), n, p)
     return certain if p in (0, 1) else draws.below(n + 1)
 
@@ -272,7 +276,8 @@ def binomial(draws: Draws, original: Any, _generator: Any, n: int = 1, p: float 
 def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[float, float]:
     """Return the least and greatest of a fixed sample, since a distribution may have no bounds.
 
-    Those in `ROUNDED` keep two digits of their spread: -3.217 and 3.049 become -3.2 and 3.0.
+    For the distributions in `ROUNDED`, both values are rounded to the second significant digit of
+    their difference: -3.217 and 3.049 become -3.2 and 3.0.
     """
     generator = seeded(0)
     values = [distribution(generator, *arguments, **options) for _ in range(SAMPLES)]
@@ -284,10 +289,10 @@ def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[
 
 
 def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **options: Any) -> Any:
-    """Answer a distribution such as `gauss` with a choice between its sampled extremes.
+    """Replace a distribution such as `gauss` with a choice between its sampled extremes.
 
-    The sampling is the checker's work, so the guards do not watch it. If no choice is allowed,
-    `one_number` gives its maximum, which stands for the greatest value, or else a fresh seed.
+    Sampling is the checker's own work, so it runs unguarded. If no choice is allowed, `one_number`
+    decides: its maximum selects the greatest value, and any other number seeds one real draw.
     """
     find = partial(extremes_of, original, *arguments, **options)
     least, greatest = draws.effects.unguarded(find)
@@ -328,7 +333,7 @@ def call_method(
 
 
 def generator_changes() -> Iterator[Change]:
-    """Yield the patches of `random` that each step makes and undoes, for this Python's methods."""
+    """Yield the patches of `random` that a step applies. Methods this Python lacks are skipped."""
     yield class_change(_random.Random, NATIVE_METHODS)
     for (kind, name), method in PYTHON_METHODS.items():
         if name in vars(kind):

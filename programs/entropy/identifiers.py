@@ -1,10 +1,11 @@
-"""Random bytes, and the UUIDs that depend on the machine or on the time.
+"""Give a checked program repeatable random bytes and UUIDs.
 
-`uuid4` and `secrets` are built on `os.urandom`. The other UUIDs would read the real network card,
-and count in variables of their module, which all programs share.
+`uuid4` and `secrets` are built on `os.urandom`, so replacing that covers them. The other UUID
+functions need their own replacements. They would read the real network card and clock, and keep
+counters in the `uuid` module, which all programs share.
 
-`draws` belongs to the running step. Its fresh values are hashes of the node's name and a counter,
-`draws.loop.draws`. So they differ between nodes and calls, but not when a step is run again.
+`draws` supplies the running step's *fresh* values: hashes of the node's name and a counter,
+`draws.loop.draws`. These differ between nodes and between calls, but not when a step is repeated.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ VARIANT = 0b10 << 62  # of RFC 9562
 
 
 def random_bytes(draws: Draws, size: int, flags: int = 0) -> bytes:
-    """Answer `os.urandom` and its like with fresh bytes. The `flags` of `getrandom` are ignored."""
+    """Return fresh bytes in place of `os.urandom` and the like. `flags` is ignored."""
     if operator.index(size) < 0:
         raise ValueError("negative argument not allowed")
     return draws.fresh_bytes(size)
@@ -37,16 +38,17 @@ def getnode(draws: Draws) -> int:
 
 
 def nanoseconds(draws: Draws) -> int:
-    """Return the program's time since 1970. A UUID reveals it, so states must now hold it."""
+    """Return the program's time since 1970, and make the absolute time part of its state."""
     draws.loop.clock.readings.need_absolute()
     return int(draws.loop.clock.time.now)
 
 
 def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = None) -> uuid.UUID:
-    """Return a UUID of version 1 or 6. The number of draws keeps those of one instant in order.
+    """Return a UUID of version 1 or 6.
 
-    Both have 60 bits of time, around the four of the version. Version 1 puts the lowest first, and
-    version 6 the highest, so that it sorts by time.
+    The draw counter is added to the time, so that UUIDs of the same instant stay in order. Both
+    versions have 60 bits of time. Version 1 puts the low bits first, whereas version 6 puts the
+    high bits first so that it sorts by time.
     """
     sequence = draws.fresh_number(2**14)
     time = GREGORIAN_OFFSET + nanoseconds(draws) // 100 + draws.loop.draws
@@ -60,7 +62,7 @@ def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = Non
 
 
 def uuid7(draws: Draws) -> uuid.UUID:
-    """Join the time, the number of draws and a fresh tail, so that later UUIDs sort later."""
+    """Return a UUID of version 7: the time, the draw counter (for order), and a fresh tail."""
     tail = draws.fresh_number(2**40)
     milliseconds = nanoseconds(draws) // 1_000_000
     return uuid.UUID(int=milliseconds << 80 | 7 << 76 | VARIANT | draws.loop.draws << 40 | tail)
@@ -75,7 +77,7 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
 
 
 def call_function(answer: Any, name: str, original: Any, /, *arguments: Any, **options: Any) -> Any:
-    """Send a program's call of `name`, such as "uuid.uuid1", to `answer`; others to `original`."""
+    """Call `answer` if a program is calling `name`, such as "uuid.uuid1", and else `original`."""
     if (draws := current_draws(name)) is None:
         return original(*arguments, **options)
     return answer(draws, *arguments, **options)

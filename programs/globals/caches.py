@@ -1,10 +1,11 @@
-"""Read and replace the entries of a `functools.lru_cache`, which has no methods for that.
+"""Read and replace the entries of a `functools.lru_cache`, so each program can have its own.
 
-A cached function often makes a singleton, or returns a stale result. So its entries are state.
-Only those of a plain memo table are not: they would tell states apart that behave alike.
+A cached function often makes a singleton, or returns a stale result, so its entries are part of a
+program's state. The exception is a cache that only saves time (a *memo table*). Its entries would
+distinguish states that behave alike.
 
-The entries are reached through the cache's C struct, of which `words` gives a writable view.
-Invariant: nothing reads or writes them unless `has_known_layout()`.
+`lru_cache` has no methods for this, so the code uses its C struct, of which `words` gives a
+writable view. Nothing may read or write the struct unless `has_known_layout()` is true.
 """
 
 from __future__ import annotations
@@ -29,7 +30,8 @@ from roamcheck.nodes.support.inspection import is_a, stored_attribute
 from .containers import words
 
 Entries = tuple[tuple[Any, Any], ...]  # (key, result), the least recently used first
-# Positions in CPython's structs, as in `containers.py`. A cache begins with the root of its links.
+# Offsets in CPython's structs, in words after the object's header. NEXT, KEY and RESULT are fields
+# of a link in the cache's circular list. The cache's own struct begins with the root link.
 NEXT, KEY, RESULT, TYPED, TABLE, FUNCTION = 1, 3, 4, 6, 7, 9
 PURE_MODULES = frozenset(
     {"base64", "binascii", "hashlib", "itertools", "json", "math", "operator", "re", "struct"}
@@ -46,10 +48,11 @@ def object_at(address: int) -> Any:
 def read_entries(cache: Any) -> Entries:
     """Return the (key, result) pairs, without calling the cache, which would reorder them.
 
-    An unbounded cache has them in a dict. A bounded one has a ring of links, in order of eviction.
+    An unbounded cache keeps them in a dict, and a bounded cache in a circular list, in order of
+    eviction.
     """
     info = cache.cache_info()
-    if not info.currsize:  # as most are, between steps and in most programs
+    if not info.currsize:  # most caches are empty, between steps and in most programs
         return ()
     fields = words(cache)
     if info.maxsize is None:
@@ -64,7 +67,8 @@ def read_entries(cache: Any) -> Entries:
 def write_entries(cache: Any, entries: Entries) -> None:
     """Replace a cache's entries, without running the cached function.
 
-    Call the cache with each key, while it wraps a function that returns the results in turn.
+    The wrapped function is briefly swapped for `supply`, which returns the results in turn. Then
+    the cache is called with each key.
     """
     cache.cache_clear()
     if not entries:
@@ -86,7 +90,7 @@ def write_entries(cache: Any, entries: Entries) -> None:
 
 @lru_cache
 def has_known_layout() -> bool:
-    """Test the positions on an empty cache of `len`, whose ring must lead back to itself."""
+    """Return whether the offsets above fit this Python, by testing them on an empty cache."""
     sample = lru_cache(len)
     is_large = type(sample).__basicsize__ > object.__basicsize__ + FUNCTION * WORD
     return is_large and words(sample)[FUNCTION] == id(len) and words(sample)[NEXT] == id(sample)
@@ -95,8 +99,9 @@ def has_known_layout() -> bool:
 def may_hold_state(cache: Any) -> bool:
     """Return whether each program needs its own entries of this cache.
 
-    It does for a class, for any function of the user, and for a library's singleton, such as
-    `get_settings()`. A library's function with parameters is taken for a memo table.
+    That is so if the cache wraps a class, a function of the user, or a library's function without
+    parameters, such as `get_settings()`. A library's function with parameters counts as a memo
+    table.
     """
     function = vars(cache).get("__wrapped__")
     if type(function) is not FunctionType:  # such as `cache(Settings)`
@@ -108,9 +113,10 @@ def may_hold_state(cache: Any) -> bool:
 
 
 class LibraryCaches:
-    """The memo tables of libraries, which all programs share.
+    """Watches the memo tables of libraries, which all programs share, for mutable results.
 
-    That matters only if a result can be changed. `lenders` has the packages that have cached one.
+    A program that changed such a result would affect the other programs. `lenders` lists the
+    packages that have cached a mutable result.
     """
 
     def __init__(self) -> None:
@@ -121,7 +127,7 @@ class LibraryCaches:
         self.misses[cache] = -1
 
     def assumptions(self) -> Iterator[str]:
-        """Look at the new results, and yield what a verdict must assume so far."""
+        """Inspect new cache entries, and yield an assumption for each package in `lenders`."""
         for cache, seen in self.misses.items():
             package = top_level(cache.__module__)
             if package not in self.lenders and (misses := cache.cache_info().misses) != seen:
@@ -139,11 +145,11 @@ def results_of(cache: Any) -> list[object]:
 
 
 def is_pure(function: Any, seen: tuple[object, ...] = ()) -> bool:
-    """Return whether a function plainly uses nothing but its arguments.
+    """Return whether a function evidently depends on nothing but its arguments.
 
-    It has no closure, mutable default or import, and each global that it names is pure in turn,
-    such as `math` or a compiled pattern. `seen` has its callers, which ends a recursion. In doubt
-    the answer is False, which only costs states.
+    It must have no closure, mutable default or import. Each global that it names must be pure in
+    turn, such as `math` or a compiled pattern. `seen` lists its callers, to stop at recursion. In
+    doubt the answer is False, which only makes the search larger.
     """
     if type(function) is CachedFunction:
         function = vars(function).get("__wrapped__")

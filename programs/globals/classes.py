@@ -1,13 +1,13 @@
-"""Compare the classes that a step defines by what they are.
+"""Compare classes that a program defines while it runs by their contents, not by their names.
 
-States hold a class by its name. But each copy of a program runs a `class` statement anew, and the
-methods may capture that copy's variables. So such a class is data, like a closure: its bases and
-members are part of the state, and each instance refers to it.
+The checker's states normally refer to a class by name. But the checker makes many copies of a
+program, and each copy runs a local `class` statement anew. The methods may capture that copy's
+variables. So such a class is data, like a closure: its bases and members are part of the state, and
+each instance refers to it. Two runs of one `class` statement give equal classes if the members are
+equal.
 
 A `ClassLayout` tells the checker which parts of an object to compare, and `references.classes`
-caches one for each class.
-
-Invariant: two runs of one `class` statement compare equal if their members do.
+caches a layout for each class.
 """
 
 from __future__ import annotations
@@ -30,22 +30,24 @@ from roamcheck.nodes.support.inspection import is_a
 from .caches import has_known_layout, read_entries
 
 IMMUTABLE_TYPE = 1 << 8  # CPython's Py_TPFLAGS_IMMUTABLETYPE
-# The module's name depends on how the model was loaded. The others describe the rest of the class.
+# The class attributes that are not compared. `__module__` depends on how the model was loaded, and
+# the others only describe the rest of the class.
 METADATA = INTERPRETER_CACHES | {
     *("__module__", "__doc__", "__orig_bases__", "__parameters__"),
     "__dataclass_params__",
 }
-OWN_CLASS = ".__class__"  # the slot by which an instance refers to such a class
+OWN_CLASS = ".__class__"  # the field by which an instance refers to a class that a step defined
 FIELDS = (GetSetDescriptorType, MemberDescriptorType, TupleField)
 
 
 class StepClasses:
-    """Tells the classes that steps have made from those that existed before the first."""
+    """The set of classes that steps have defined, as opposed to those that existed before."""
 
     def __init__(self, references: References) -> None:
         """Note every class that exists now, and extend the layouts that are cached already."""
         self.references = references
-        # A large process has thousands, and a `WeakValueDictionary` is slow to fill and to free.
+        # The classes that exist now, by address. There may be thousands, for which a
+        # `WeakValueDictionary` would be slow to fill and to free.
         self.earlier: dict[int, ref[type]] = {}
         self.codes: dict[CodeType, CodeType] = {}
         queue: list[type] = [object]
@@ -65,28 +67,32 @@ class StepClasses:
         return item.__flags__ & (HEAP_TYPE | IMMUTABLE_TYPE) == HEAP_TYPE
 
     def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
-        """Extend the layout for the instances of `layout.kind` to what a step can define.
+        """Return `layout`, extended for instances of `layout.kind` that a step may create.
 
-        If they are classes, they are compared by their members; if cached functions, by their
-        entries. With `is_step_class`, a step has made their class, which then counts as a field.
+        Instances that are classes are compared by their members, and cached functions by their
+        entries. `is_step_class` means that a step defined `layout.kind`, so an instance's class is
+        compared like a field.
         """
         if issubclass(layout.kind, type):
             adapter = Adapter(OPAQUE, read_class)
             layout = replace(layout, adapter=adapter, slots={}, has_dict=False, has_identity=True)
-        elif layout.kind is CachedFunction and has_known_layout():  # a step may make one too
+        elif layout.kind is CachedFunction and has_known_layout():  # a step may define a cache too
             layout = replace(layout, adapter=Adapter(OPAQUE, read_cache))
         if is_step_class:
             layout = replace(layout, slots={**layout.slots, OWN_CLASS: vars(object)["__class__"]})
         return layout
 
     def forget(self) -> None:
-        """Drop the layouts of the classes that steps have made, which keep their copies alive."""
+        """Drop the layouts of step-defined classes, since they keep copies of programs alive."""
         for kind, (layout, _) in [*self.references.classes.items()]:
             if OWN_CLASS in layout.slots:
                 del self.references.classes[kind]
 
     def first_equal(self, code: CodeType) -> CodeType:
-        """Return one object for the equal codes that `dataclass` generates for each copy."""
+        """Return the first code object seen that equals `code`, if `code` was generated.
+
+        For example, `dataclass` generates equal methods anew in each copy of a program.
+        """
         return self.codes.setdefault(code, code) if code.co_filename.startswith("<") else code
 
 
@@ -96,10 +102,10 @@ def read_cache(cache: Any) -> tuple[object, ...]:
 
 
 def read_class(kind: Any) -> Iterator[object]:
-    """Yield what states compare of a class: its names, bases and members.
+    """Yield the parts of a class that states compare: its names, bases and members.
 
-    What Python generates anew for each copy is reduced to what the user wrote: fields to their
-    defaults, a wrapper such as `property` to its functions, and a slot to its name.
+    Members that Python generates anew for each copy are reduced to what the user wrote. Fields
+    become their defaults, a wrapper such as `property` its functions, and a slot its name.
     """
     yield from (kind.__name__, kind.__qualname__, kind.__bases__)
     for name, member in vars(kind).items():

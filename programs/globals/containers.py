@@ -1,11 +1,12 @@
-"""Exchange the contents of two containers, without changing either address.
+"""Swap the contents of two containers in place, so each program can have its own global container.
 
-Code holds aliases of a global container, and a task may wait inside a loop over it. To empty and
-refill it would break that loop, since an iterator remembers a position in the container's memory.
-So these functions exchange the pointers to that memory. They run no Python code, and free nothing.
-Each writes in one statement without calls, where Ctrl-C cannot leave a container half exchanged.
+The container object must stay the same, since code holds aliases of it. Emptying and refilling it
+would break a task that waits inside a loop over it, since an iterator remembers a position in the
+container's memory. So these functions swap the pointers to that memory. They run no Python code,
+and free nothing.
 
-The structs are private to CPython, so importing this module first tests their layout.
+Each swap is one statement without calls, so Ctrl-C cannot leave a container half swapped. The
+structs are private to CPython, so importing this module first tests their layout.
 """
 
 from __future__ import annotations
@@ -43,9 +44,9 @@ def exchange_fields(fields: slice, first: object, second: object) -> None:
 
 
 def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None:
-    """Exchange the sizes and hash tables. The word between them, a version tag, stays.
+    """Swap the sizes and hash tables of two dicts, but not their version tags.
 
-    Either may now hold a cycle, so the garbage collector must track both.
+    Either dict may now be part of a reference cycle, so the garbage collector must track both.
     """
     a, b = words(first), words(second)
     if a[DICT_VALUES]:  # an object's `__dict__`, whose values may be inside that object
@@ -61,14 +62,14 @@ def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None
         a[tables],
     )
     for table in (first, second):
-        if not gc.is_tracked(table):  # it has held only atoms so far
+        if not gc.is_tracked(table):  # CPython need not track a dict of only scalars
             track(table)
 
 
 def exchange_sets(first: Any, second: Any) -> None:
-    """Swap the sizes and hash tables, which keeps each content's order of iteration.
+    """Swap the sizes and hash tables of two sets, which preserves each iteration order.
 
-    A small set points to a table inside itself, so that pointer must follow the copy.
+    A small set points to a table inside its own struct, so that pointer must be adjusted.
     """
     a, b = words(first), words(second)
     for_a, for_b = b[:], a[:]
@@ -89,8 +90,8 @@ EXCHANGES: dict[type, Callable[[Any, Any], None]] = {
 
 
 def has_known_layout() -> bool:
-    """Look for the known values of samples at the positions above, without writing anything."""
-    # Sizes come first, so that no read leaves its object.
+    """Return whether the offsets above fit this Python, by reading sample containers."""
+    # Check the struct sizes first, so that no read goes past the end of an object.
     sizes = {dict: 4, OrderedDict: 10, set: SET_END, list: 3, deque: 7}
     if any(kind.__basicsize__ < object.__basicsize__ + n * WORD for kind, n in sizes.items()):
         return False
@@ -99,7 +100,7 @@ def has_known_layout() -> bool:
     table, ordered, members, items, queue = map(words, samples)
     return bool(
         (table[DICT_USED], bool(table[DICT_KEYS]), table[DICT_VALUES]) == (2, True, 0)
-        # It ends with a second pointer to the keys, and the number of changes.
+        # An OrderedDict's fields end with a second pointer to the keys, and a change count.
         and ordered[ORDERED_TABLES][-2:] == [ordered[DICT_KEYS], 3]
         and members[SET_TABLE] == ctypes.addressof(members) + SET_SMALL_TABLE * WORD
         and members[SET_END - 2 : SET_END] == [id(7), hash(7)]  # the last of eight entries

@@ -1,11 +1,13 @@
-"""The guards of a network with programs, for which a change to a global is no fault.
+"""Guard the calls of a network that has asyncio programs, which are allowed to change globals.
 
-Guards watch each call of a node, and refuse one that changes anything outside that node. Yet
-ordinary programs and their libraries change globals all the time. So here such a global becomes
-owned.
+*Guards* watch each call of a node, and normally end the check if the call changes anything outside
+that node. But ordinary programs and their libraries change globals all the time. So here a changed
+global becomes *owned*: each program gets its own version, which is swapped in for its steps.
 
-Invariant: after each guarded call, every change that was found is owned, listed in the model's
-`harmless`, or refused. A `Watch` finds changes, by keeping a shallow copy of one object.
+A `Watch` finds changes by keeping a shallow copy of one object. After each guarded call, every
+change found is owned, is listed in the model's `harmless` setting, or ends the check.
+
+A *sealed* package, such as SQLAlchemy, is run but not watched.
 """
 
 from __future__ import annotations
@@ -31,11 +33,11 @@ from .ownership import OwnGlobals
 from .properties import PropertyGlobals
 
 T = TypeVar("T")
-NOT_VARIABLES = ("id", "open")  # among the names that `harmless` takes
+NOT_VARIABLES = ("id", "open")  # names that `harmless` accepts, but that are not variables
 
 
 class OwningGuards(ProgramGuards):
-    """Gives a program the globals that it changes. Other nodes are still refused for that."""
+    """Guards that let programs change globals. Any other node that does so is still refused."""
 
     shared: OwnGlobals
 
@@ -48,13 +50,14 @@ class OwningGuards(ProgramGuards):
     ) -> None:
         """Guard the node classes `kinds`. `roots` are the arguments, messages and properties.
 
-        Steps and properties can reach `references`, the network's table of code and constants, so
-        the objects that swap globals for them are stored there.
+        The objects that swap globals are stored in `references`, the network's table of code and
+        constants, because steps and properties can reach that table.
         """
         roots = [*roots]
         super().__init__(kinds, harmless, references, roots, references.sealed)
         self.properties = PropertyGlobals(self.shared, self.kinds, [*filter(callable, roots)])
-        self.suspects: list[Watch] | None = None  # all that may still differ after the last call
+        # The watches that the last call may have left changed.
+        self.suspects: list[Watch] | None = None
         self.has_hidden_state = False  # whether equal states may have reacted differently
         self.live_watch = LiveWatch(self, self.shared, self.finish_call)
         references.globals = self.shared
@@ -68,7 +71,7 @@ class OwningGuards(ProgramGuards):
 
     @override
     def enter(self, frame: FrameType) -> None:
-        """Also have the verdict name the sealed packages that the code has led to."""
+        """Handle a new frame, and add an assumption for each sealed package met so far."""
         super().enter(frame)
         if (effects := RUNNING.effects) is not None:
             for package in self.shared.scan.sealed_met:
@@ -78,7 +81,8 @@ class OwningGuards(ProgramGuards):
     def should_repeat(self) -> bool:
         """Return whether the next call must run twice, to show that it is deterministic.
 
-        Also doubt sets, whose order may depend on addresses, and clocks that are not served.
+        Beyond the base class's reasons, repeat if the code uses sets, whose order may depend on
+        addresses, or can reach a real clock, file or socket.
         """
         references: Any = self.shared.references
         if super().should_repeat() or self.names_sets or references.hashes.has_loose_order:
@@ -89,7 +93,8 @@ class OwningGuards(ProgramGuards):
     def may_hide_state(self) -> bool:
         """Return whether a step may depend on more than the program's state and input.
 
-        The order of a set depends on its earlier members, and no state holds a `harmless` global.
+        Two things are missing from states: the order of a set, which depends on its earlier
+        members, and the globals listed in `harmless`.
         """
         references: Any = self.shared.references
         has_sets = self.names_sets or references.hashes.has_met_order
@@ -103,14 +108,15 @@ class OwningGuards(ProgramGuards):
 
     @override
     def live_run(self, execute: Callable[[], T]) -> T:
-        """Return `execute()`, a run on live nodes. Repeat it if it changes a shared global."""
+        """Return `execute()`, a run without snapshots, repeated if it changes a shared global."""
         return self.live_watch.run(execute)
 
     def finish_call(self, node: Any) -> bool:
-        """Give a program the shared globals that its step has changed. Return whether to rerun it.
+        """Make the globals that a program's step has changed owned. Return whether to rerun it.
 
-        It must run again if there were any. If an import has changed the initial value of an owned
-        global, all known states are wrong, so `RebuildWith` restarts the search.
+        The step must run again if it changed a global that was still shared. If an import has
+        changed the initial value of an owned global, all known states are wrong, so `RebuildWith`
+        restarts the search.
         """
         if not is_program_class(type(node)):
             return False
@@ -129,7 +135,7 @@ class OwningGuards(ProgramGuards):
     def after_call(self, where: object) -> None:
         """Raise ModelError, blaming the call `where`, if shared state is still changed.
 
-        For a program, `finish_call` has just compared everything, so only its suspects are left.
+        For a program, `finish_call` has just compared everything, so only `suspects` are checked.
         """
         suspects, self.suspects = self.suspects, None
         self.require_unchanged(self.shared.scan.watches if suspects is None else suspects, where)
@@ -142,15 +148,16 @@ class OwningGuards(ProgramGuards):
 
     @override
     def rebase(self) -> None:
-        """Take the globals as they are now for the initial ones, as when a new check begins."""
+        """Treat the globals' present values as their initial values, as when a new check begins."""
         super().rebase()
         self.shared.is_outdated = False
 
     @override
     def verify(self, *others: Any) -> None:
-        """Before a verdict, refuse any unexplained change, and a property that has missed a global.
+        """Run the last checks before a verdict. `others` guard the rest of the model's code.
 
-        `others` are the guards of the rest of the model's code.
+        Raises ModelError for an unexplained change of shared state, or for a property that names a
+        changed global but takes no program, and so never saw the change.
         """
         self.shared.accept_imports()
         super().verify(*others)
@@ -158,7 +165,10 @@ class OwningGuards(ProgramGuards):
 
     @override
     def observed_warnings(self) -> Iterator[CodedWarning]:
-        """Also warn of a property that names a global, but takes no program that changes it."""
+        """Yield the warnings, including those about unseen globals and unused `sealed` entries.
+
+        A global is unseen if a property names it, but takes none of the programs that change it.
+        """
         yield from super().observed_warnings()
         yield from self.properties.warnings()
         scan = self.shared.scan
@@ -171,10 +181,11 @@ class OwningGuards(ProgramGuards):
 
     @override
     def unrepeatable_advice(self, kind: Any) -> str:
-        """Say what to do about a step that gave two results for the same input.
+        """Return advice for a step that gave two different results for the same input.
 
-        A variable in `harmless` is never swapped, so the second run sees what the first has left.
-        If one was seen to change, blame it alone. Otherwise name them all before the usual advice.
+        A variable in `harmless` is never swapped, so the second run sees what the first run left.
+        If such variables were seen to change, blame only them. Otherwise name all of `harmless`,
+        and then give the usual advice.
         """
         advice = super().unrepeatable_advice(kind)
         changed = self.shared.changed_harmless

@@ -1,22 +1,26 @@
-"""The guards would make a run on live objects several times slower, yet it must be as isolated.
+"""Keep programs isolated from each other during fast runs, without checking every step in full.
 
-So only some runs are *watched*, with the profile hook and a full comparison after each step: the
-first, each that follows one with new code, and a small share of the rest. All are if the code names
-something that only the hook would refuse. Otherwise a long run is watched only until it has met no
-new code for a while. The barrier and the stubs stand in every run.
+A *live run* is one execution from the start, without snapshots, as in the `search` command. Each
+program must see only its own changes to globals. A global is *shared* until a program changes it.
+Then it becomes *owned*, and each program gets its own version.
 
-The other runs compare the likeliest globals after each step, and all at their end. A run that has
-changed a shared global, or needs an import, is void. It is repeated, watched, once that global is
-owned. So a run does not depend on what earlier runs have found.
+The full checks, or *guards*, would make a live run several times slower. They have two parts:
 
-A run that begins with the very steps of an earlier one *retraces* them: with no hook, and with no
-comparison before its end.
+* The *profile hook* sees every call. It refuses real clocks and I/O, and extends the *scan*: the
+  set of objects that the code can reach.
+* After each step, each scanned object is compared with its `Watch`, a shallow copy.
 
-A *run on live objects* is one execution from the start, without snapshots, as in `search`. A global
-is *shared* until it is *owned*, when each program gets its own version. The *scan* has found the
-objects that the code can reach, and keeps a `Watch`, a shallow copy, of each. The *profile hook*
-sees every call, to scan new code and refuse real clocks and I/O. The *barrier* stops changes to the
-outside world, and *stubs* replace functions such as `time.time`.
+So only some runs are *watched* by the guards: the first run, each run after one that met new code,
+and a small fraction of the rest. Watching stops once a run has met no new code for a while. But
+every step is watched if the code names something that only the hook would refuse. The stubs for
+functions such as `time.time`, and the barrier against changes to the outside world, always apply.
+
+An unwatched run compares the likeliest globals after each step, and all globals at its end. A run
+is *void* if it changes a shared global, or needs an import while unwatched. It is then repeated,
+watched, with that global owned. So no result depends on what earlier runs have found.
+
+A run that begins with the same steps as an earlier run *retraces* those steps, with no hook and no
+comparison.
 """
 
 from __future__ import annotations
@@ -52,10 +56,12 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 STEPS_PER_WATCHED_STEP = 32
 WATCHED_STEPS_PER_INSPECTION = 32
-MIN_WATCHED_STEPS = 300  # of a watched run, after its last new code
-HOOKED_WATCHED_STEPS = 8  # instead, if the hook stays on, and so notices any further new code
+MIN_WATCHED_STEPS = 300  # the fewest steps to watch after a run last met new code
+# Replaces `MIN_WATCHED_STEPS` if the hook is on in every step, and so notices all new code.
+HOOKED_WATCHED_STEPS = 8
 MAX_HISTORIES = 1_000_000  # bounds the memory
-# The functions of `external.py` that no stub replaces, and that raise no audit event.
+# The functions in `nodes/guards/external.py` that only the profile hook can catch: no stub replaces
+# them, and they raise no audit event.
 UNSERVED = frozenset(
     {"times", "generate_time_safe"}
     | {
@@ -67,7 +73,7 @@ UNSERVED = frozenset(
 
 
 class VoidRun(RebuildModel):
-    """Ends a run that must be repeated. As its base class, it passes the handlers of failures."""
+    """Ends a run that must be repeated. As a `RebuildModel`, it is never reported as a failure."""
 
 
 class LiveWatch:
@@ -76,32 +82,33 @@ class LiveWatch:
     def __init__(
         self, guards: Guards, shared: OwnGlobals, finish_call: Callable[[Any], bool]
     ) -> None:
-        self.finish_call = finish_call  # gives a program the globals that its step has changed
+        self.finish_call = finish_call  # makes the globals that a step has changed owned
         self.guards = guards
         self.shared = shared
-        self.is_watching = False  # the present step
-        self.watch_until = 0  # a value of `steps`
-        self.is_void = False  # the present run
+        self.is_watching = False  # whether the present step is watched
+        self.watch_until = 0  # watching may stop once `steps` exceeds this
+        self.is_void = False  # whether the present run must be repeated
         self.has_news = True  # whether the last watched run has met new code
         self.needs_hook = False
         self.sees_all_code = False  # whether unwatched steps have the hook too, to notice new code
-        # The checksums of the beginnings of runs, all of whose steps the hook has seen here.
+        # The checksums of run prefixes whose steps have all run under the hook in this process.
         self.histories: set[int | None] = set()
-        self.new_histories: list[int | None] = []  # of the present run, which may yet prove void
+        self.new_histories: list[int | None] = []  # the present run's; kept unless it is void
         self.is_retracing = False  # whether the guards have seen the present step in another run
-        self.may_retrace = False  # not if that has made the run void
+        self.may_retrace = False  # False while a void run is being repeated
         self.steps = self.watched_steps = 0
         self.reviewed = 0, 0  # how many of the scan's values and watches `review_scan` has seen
         self.likeliest: list[Watch] = []
-        self.positions: set[object] = set()  # of the tasks of the programs that were inspected
+        self.positions: set[object] = set()  # where tasks waited when `inspect` took a snapshot
 
     # ---- runs ------------------------------------------------------------------------------------
 
     def run(self, execute: Callable[[], T]) -> T:
-        """Return the result of the first call of `execute` that is not void.
+        """Call `execute` until a run is not void, and return that run's result.
 
-        A repeat is watched beyond the step where the void run ended, so that it meets the cause. If
-        an import has changed the globals that programs start from, the whole search restarts.
+        A repeat is watched beyond the step at which the void run ended, so that the guards see the
+        cause. If an import has changed the globals that programs start from, the whole search
+        restarts.
         """
         guards, shared = self.guards, self.shared
         shared.accept_imports()
@@ -130,7 +137,8 @@ class LiveWatch:
     def watch_length(self) -> int:
         """Return for how many steps a run stays watched after it has last met new code.
 
-        It grows with the search, so that code which only late steps reach is seen in the end.
+        The number grows as the search goes on, so that code reached only late in a run is seen
+        eventually.
         """
         if self.sees_all_code:
             return HOOKED_WATCHED_STEPS
@@ -140,7 +148,7 @@ class LiveWatch:
         """Call `execute` once, and set `is_void` if its result or its exception cannot be trusted.
 
         Meanwhile each step goes through `call`, and each import through `find_spec`. At the end,
-        all globals are compared, and the changed ones become owned and get their old values back.
+        all globals are compared. Changed globals become owned, and get their old values back.
         """
         shared = self.shared
         known = self.knowledge()
@@ -165,12 +173,15 @@ class LiveWatch:
             self.is_void |= self.knowledge() != known
 
     def knowledge(self) -> tuple[int, int]:
-        """Count what changes how steps run: the owned globals, and classes with a constant hash."""
+        """Return the numbers of owned globals and of classes that were given a constant hash.
+
+        Both affect how steps run, so a run during which either number grows is void.
+        """
         references: Any = self.shared.references
         return len(self.shared.owned), len(references.hashes.twins)
 
     def find_spec(self, *_: object, **__: object) -> None:
-        """Stop an import in an unwatched step. The module would keep the stubs that it saw.
+        """Void the run if an unwatched step imports a module, which would keep the stubs it saw.
 
         Python calls this for each new module, since `attempt` puts this object on `sys.meta_path`.
         """
@@ -193,7 +204,7 @@ class LiveWatch:
         self.likeliest = []
         budget = 2 * COST_PER_CALL
         for watch in self.shared.by_priority():
-            # Some readers make new objects each time, so that the quick test always fails.
+            # Skip a watch whose `read` makes new objects each time, since it always looks touched.
             is_quick = watch.read is not read_opaque and watch.is_untouched()
             if is_quick and watch.cost() <= budget and not is_boilerplate(watch):
                 budget -= watch.cost()
@@ -202,12 +213,13 @@ class LiveWatch:
     # ---- steps -----------------------------------------------------------------------------------
 
     def call(self, effects: LiveCall, handle: Callable[[], T], where: HandlerCall) -> T:
-        """Return `handle()`, which is one call of a node, with its stubs.
+        """Return `handle()`, one call of a node, run with its stubs and any guards that are due.
 
-        `effects` is the record of that call, and `where` names it in messages. The globals are
-        compared even if it raises, since another program's change may be the cause. A ModelError is
-        kept as the refusal of the model, or voids an unwatched run, unless the step has only asked
-        for a more precise clock (`precision.needed`).
+        `effects` is the record of that call, and `where` names the call in messages. The globals
+        are compared even if the call raises, since another program's change may be the cause.
+
+        A ModelError voids an unwatched run. In a watched run it is stored as `guards.refusal`.
+        Neither happens if the step has asked for a more precise clock (`precision.needed`).
         """
         if where.event == ELAPSE:  # it moves a clock, and runs none of the user's code
             return handle()
@@ -224,8 +236,8 @@ class LiveWatch:
                 result = self.guards.run(handle, effects.refuse) if is_hooked else handle()
         except Exception as error:
             if isinstance(error, ModelError) and not effects.precision.needed:
-                self.is_void |= not self.is_watching  # the guards word it better
-                if not self.is_void:  # the caller might take it for a reason to leave this run
+                self.is_void |= not self.is_watching  # a watched repeat gives a better message
+                if not self.is_void:  # store it: the caller might merely skip this run
                     self.guards.refusal = self.guards.refusal or f"{where}: {error}"
             self.compare(effects.node, where)
             raise
@@ -238,7 +250,7 @@ class LiveWatch:
         return result
 
     def retrace(self, effects: LiveCall, handle: Callable[[], T]) -> T:
-        """Take a step that has passed the guards before. If it now fails, they must see why."""
+        """Run a step without guards, since it passed them before. An exception voids the run."""
         try:
             with effects.definition.stubs:
                 return handle()
@@ -247,9 +259,10 @@ class LiveWatch:
             raise VoidRun from None
 
     def compare(self, node: Any, where: object) -> None:
-        """Raise VoidRun if a step has changed a shared global, or ModelError if it may not.
+        """Compare the globals after a step, and raise VoidRun if a shared global has changed.
 
-        A watched step compares all globals. Any other does so only if a likely one has changed.
+        Raises ModelError for a change that no program can own. A watched step compares all globals.
+        An unwatched step does so only if a global in `likeliest` has changed.
         """
         shared = self.shared
         if self.is_watching:
@@ -266,17 +279,17 @@ class LiveWatch:
             raise VoidRun
 
     def inspect(self, effects: LiveCall) -> None:
-        """Look at a program's state as `check` does at each, if its tasks wait in new places.
+        """Take a snapshot of a program, to find its sets and the assumptions that a verdict needs.
 
-        A live run takes no snapshots, so it would miss the sets and the gaps of the model that they
-        reveal. They are slow, so at known places only an occasional one is taken.
+        A live run otherwise takes no snapshots, and would miss both. Snapshots are slow, so one is
+        taken if the program's tasks wait in new places, and otherwise only occasionally.
         """
         node = effects.node
         position = effects.name, frozenset(map(task_position, COPIES.tasks_of(node).values()))
         is_due = self.is_watching and not self.watched_steps % WATCHED_STEPS_PER_INSPECTION
         if position not in self.positions or is_due:
             self.positions.add(position)
-            # This finds the sets, whose members then get a constant hash.
+            # Freezing finds the program's sets, whose members then get a constant hash.
             freeze(node, effects.references, ignore=type(node).ignore, lenient=True)
             note_state(effects.definition, node)
 

@@ -1,10 +1,16 @@
-"""States hold a logger by reference, yet a program can set its level and later decide by it.
+"""Give each checked program its own configuration of `logging`, if its behaviour may depend on it.
 
-So the configuration of `logging` can be owned like any global. Most programs only write to their
-logs, and would pay for a swap that changes nothing. It is therefore owned only once the user's code
-could learn it: by an attribute such as `level`, or because its own handler or filter is called.
+States refer to a logger without holding its settings. Yet a program can set a logger's level and
+later branch on it. So the configuration can be *owned* like any other global: each program has its
+own version, which is swapped in for its steps.
 
-The real configuration is `kept`, since a handler has a stream and a lock. States get a summary.
+Most programs only write to their logs, so swapping would waste time. The configuration is therefore
+owned only once the user's code could observe it, through an attribute such as `level` or through
+its own handler or filter.
+
+A handler has a stream and a lock, which states cannot compare. So the real configuration goes in
+the dict `kept`, outside the state, and only a summary goes in `changed`, which is part of the
+state.
 """
 
 from __future__ import annotations
@@ -23,7 +29,7 @@ from roamcheck.nodes.support.overriding import override
 from .variables import Global, Store
 
 MANAGER = logging.root.manager
-# The attributes that a handler's base classes have for their output.
+# The attributes that `logging`'s own handler classes use for output. States leave them out.
 OUTPUT_FIELDS = frozenset({"_name", "_closed", "lock", "stream", "formatter", "filters"})
 
 
@@ -40,11 +46,11 @@ DEFAULTS = LoggerSettings()
 
 class Configuration(NamedTuple):
     disabled_level: int  # as given to `logging.disable`
-    loggers: dict[logging.Logger, LoggerSettings]  # one that is missing has the defaults
+    loggers: dict[logging.Logger, LoggerSettings]  # a missing logger has the default settings
 
 
 class Loggers(Global):
-    """The settings of all loggers. A program's version has those that differ from the import's."""
+    """The settings of all loggers, as one global. A program stores only what it has changed."""
 
     label = LOGGERS
     target = MANAGER
@@ -52,10 +58,10 @@ class Loggers(Global):
     def __init__(self) -> None:
         self.initial = read_configuration()
         self.is_swapped_in = False
-        self.codes_seen = self.values_seen = 0  # of the scan, by `may_be_learned`
+        self.codes_seen = self.values_seen = 0  # how much of the scan `may_be_learned` has read
 
     def may_be_learned(self, scan: Scan) -> bool:
-        """Return whether the user's code that was scanned since the last call could learn them."""
+        """Return whether newly scanned code of the user could observe the loggers' settings."""
         codes = [*islice(scan.code.values(), self.codes_seen, None)]
         values: list[Any] = [*islice(scan.visited.values(), self.values_seen, None)]
         self.codes_seen += len(codes)
@@ -66,7 +72,11 @@ class Loggers(Global):
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
-        """The checker or a test may have added a handler since the last step, so read them anew."""
+        """Apply the program's settings, after recording the present settings as `initial`.
+
+        They are read anew because the checker or a test may have added a handler since the last
+        step.
+        """
         self.initial = read_configuration()
         self.is_swapped_in = True
         changed.pop(self.label, None)
@@ -108,7 +118,10 @@ class Loggers(Global):
 
 
 def names_reader(codes: Iterable[tuple[Any, dict[str, Any]]]) -> bool:
-    """Return whether the user's code among these, each with its globals, names a setting."""
+    """Return whether the user's code names a logger's setting, such as `level`.
+
+    `codes` has pairs of a code object and its globals.
+    """
     return any(
         not LOG_READERS.isdisjoint(code.co_names) and origin_of(namespace) is Origin.USER
         for code, namespace in codes
@@ -121,7 +134,10 @@ def leads_to_loggers(value: object) -> bool:
 
 
 def read_configuration() -> Configuration:
-    """This runs twice in each step, and most loggers of libraries have only the defaults."""
+    """Return the present configuration, without the loggers that have only default settings.
+
+    Most loggers of libraries are skipped that way. That matters, since this runs twice per step.
+    """
     loggers = {
         each: LoggerSettings(
             level=each.level,
@@ -150,7 +166,7 @@ def write_configuration(configuration: Configuration) -> None:
 
 
 def summary(configuration: Configuration) -> tuple[object, ...]:
-    """Return what a state has of a program's version."""
+    """Return a comparable summary of a program's logging configuration, for its state."""
     parts: list[object] = [configuration.disabled_level]
     for logger in sorted(configuration.loggers, key=lambda logger: logger.name):
         settings = configuration.loggers[logger]
@@ -162,7 +178,11 @@ def summary(configuration: Configuration) -> tuple[object, ...]:
 
 
 def data_of(receiver: Any) -> object:
-    """Return the class of a handler or filter, with its attributes if it is the user's."""
+    """Return what states compare of a handler or filter.
+
+    That is a handler's class, plus its attributes if the user wrote the class. A plain `Filter`
+    gives its class and name, and any other filter is returned itself.
+    """
     kind = type(receiver)
     if not issubclass(kind, logging.Handler):
         return (kind, receiver.name) if kind is logging.Filter else receiver

@@ -1,25 +1,30 @@
-"""All programs run in one interpreter, yet each must see only its own changes to a global.
+"""Find the globals that checked programs change, and give each program its own version of them.
 
-To copy every global of every library would be too slow. So a global is owned only once a step has
-changed it. From then on each step swaps its program's version in, and out again (`applied`).
+All programs run in one interpreter, yet each must see only its own changes. Copying every global of
+every library would be too slow. So a global stays shared until a step changes it, and then becomes
+*owned*. From then on, `applied` swaps a program's version in for each step, and out again. A global
+listed in the model's `harmless` setting may change, and stays shared.
 
-Everything is compared after each new step, so the step that is found to change a global is the
-first to do so. All earlier states therefore remain right, and only that step is run again. A state
-does not depend on when a global was found, so `replay` and `search` need not be told.
+The *scan* finds the objects that the code can reach. It keeps a `Watch` for each: a shallow copy of
+the object (`target`), with a *path* such as "app.SESSIONS". `touched` returns the watches that may
+differ from their targets.
 
-The *scan* finds the objects that the code can reach. It keeps a `Watch` of each: a shallow copy of
-that `target`, with a *path* such as "app.SESSIONS". `touched` returns the watches that may differ.
-What the model lists in `harmless` may change, and stays shared.
+All watches are compared after each new step, so the first step that changes a global is caught.
+Earlier states therefore remain right, and only that step is run again. A state does not depend on
+when a global became owned, so `replay` and `search` need no list of owned globals.
 
-A program's versions are in two dicts. `changed` has those that differ from the import's, and is
-part of its state. `kept` has what must last without being compared. It is in the program's
-*remains*, a record beside each live program, which `COPIES.hold` returns.
+A program's versions are in two dicts, keyed by a *label* for each global:
+
+* `changed` has the versions that differ from the *import's value*, the value that importing the
+  model left. It is part of the program's state.
+* `kept` has what must last without being compared. It is in the program's *remains*, a side record
+  that `COPIES.hold` returns.
 
 Invariants:
 
-* Between steps, `running` is None, and the globals have the values that the imports left.
-* During a step, only the versions of `running` are swapped in.
-* A global that is owned stays so, for all programs.
+* Between steps, `running` is None, and every global has the import's value.
+* During a step, only the versions of the program `running` are swapped in.
+* An owned global stays owned, for all programs.
 """
 
 from __future__ import annotations
@@ -66,10 +71,12 @@ from .variables import Cache, Environment, Global, Store, Variable, changed_glob
 if TYPE_CHECKING:
     from roamcheck.programs.runtime.loop import Loop
 
-ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")  # in the text of a dict's key, maybe shortened
+# Matches an address, possibly shortened, in the `repr` of a dict key within a path.
+ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")
 ASYNCIO = frozenset({"asyncio", "_asyncio"})
 FINALIZERS = "finalizers of sealed packages"  # a label in `kept`
-SERVED_MODULES = frozenset({"time", "random", "secrets", "uuid"})  # other nodes get the real ones
+# Programs get deterministic versions of these modules. Other nodes get the real modules.
+SERVED_MODULES = frozenset({"time", "random", "secrets", "uuid"})
 
 
 class ProgramNode(Protocol):
@@ -100,16 +107,16 @@ class OwnGlobals(SharedState):
     def __init__(self, kinds: list[object], *arguments: Any) -> None:
         """Scan from the node classes `kinds`, and own `os.environ` from the start.
 
-        `modelled` names the packages whose use does not make these nodes nondeterministic.
+        `modelled` names the packages that these nodes can use without becoming nondeterministic.
         """
         are_programs = all(is_program_class(kind) for kind in kinds)
         self.modelled = ASYNCIO | SERVED_MODULES if are_programs else ASYNCIO
-        if are_programs:  # they run too much of libraries to watch all that those have cached
+        if are_programs:  # programs use libraries too much to watch every cached result
             self.cache_origins = (Origin.USER,)
         self.library_caches = LibraryCaches()
         self.owned: dict[str, Global] = {}  # by label
-        self.sealed_labels: set[str] = set()  # of those within sealed objects
-        self.keys: set[tuple[int, str | None]] = set()  # the targets' addresses, and the names
+        self.sealed_labels: set[str] = set()  # the globals inside objects of sealed packages
+        self.keys: set[tuple[int, str | None]] = set()  # (id(target), name) of each owned global
         self.changers = defaultdict[str, set[str]](set)  # by label, the nodes that changed it
         self.changed_harmless: dict[str, None] = {}  # the paths that were seen to change
         self.running: ProgramNode | None = None  # the program whose versions are swapped in
@@ -118,8 +125,8 @@ class OwnGlobals(SharedState):
         self.watches_seen = 0  # how many of the scan's watches `update` has looked at
         self.is_clock_read = False  # by any program
         self.missing_modules: dict[tuple[str, ...], str] = {}  # see `import_unless_missing`
-        self.modules = len(sys.modules)  # when the changes of imports were last accepted
-        self.unswappable: list[Watch] = []  # those with a change that no program can own
+        self.modules = len(sys.modules)  # the count when imports were last accepted
+        self.unswappable: list[Watch] = []  # the watches with a change that no program can own
         self.loggers = Loggers()
         self.has_stepped = False  # whether any program has been swapped in
         super().__init__(kinds, *arguments)
@@ -130,12 +137,12 @@ class OwnGlobals(SharedState):
 
     @contextmanager
     def applied(self, program: ProgramNode | None) -> Iterator[None]:
-        """Give the globals the values that they have in this program, and store its changes.
+        """Swap in `program`'s versions of the globals for this context, then store its changes.
 
-        With None, they have the import's values. Contexts may nest.
+        With None, the globals have the import's values. Contexts may nest.
         """
         outer = self.running
-        # The profile hook would suspend a swap that is half done.
+        # Swap without the profile hook, which could call `suspended` while a swap is half done.
         unguarded = call if RUNNING.effects is None else RUNNING.effects.unguarded
         unguarded(self.switch_to, program)
         try:
@@ -155,7 +162,7 @@ class OwnGlobals(SharedState):
             raise
 
     def reset(self) -> None:
-        """Give all globals the import's values, wherever a swap has stopped."""
+        """Give all globals the import's values, even if a swap was interrupted halfway."""
         self.running = None
         for each in self.owned.values():
             each.reset()
@@ -168,7 +175,7 @@ class OwnGlobals(SharedState):
     def swap_in(self, program: ProgramNode) -> None:
         """Move a program's versions from its loop into the real globals.
 
-        It may now change, so the cache of what properties can read from it is dropped.
+        The program may now change, so drop the cache of what properties can read from it.
         """
         remains = COPIES.hold(program)
         remains.shared = self
@@ -205,10 +212,11 @@ class OwnGlobals(SharedState):
 
     @contextmanager
     def suspended(self) -> Iterator[None]:
-        """Leave a step, to scan or import. What an import changes is changed for all programs.
+        """Swap the running program out for a scan or an import, whose changes affect all programs.
 
-        Just before the first import, the program takes what its step has changed so far. Any later
-        change is then the import's. Without an import, both comparisons are saved.
+        Just before the first import, `own_changes` gives the program what its step has changed so
+        far. Any later change is therefore the import's. If nothing is imported, no comparison is
+        needed.
         """
         program = self.running
         self.switch_to(None)
@@ -234,7 +242,7 @@ class OwnGlobals(SharedState):
     def new_label(self, path: str) -> str:
         """Turn a path into an unused label, without addresses or the name of the model's module.
 
-        Those differ between processes. If two paths then look alike, the second gets a prime.
+        Both differ between processes. If the label is already taken, `'` is appended.
         """
         assert self.references is not None
         label = self.references.portable_path(ADDRESS.sub("", path))
@@ -246,18 +254,19 @@ class OwnGlobals(SharedState):
         return label
 
     def own_changes(self, program: ProgramNode | None) -> None:
-        """Move what a program's step has changed in shared globals into that program, if any.
+        """Make each shared global that has changed owned, and restore its old value.
 
-        Each such global becomes owned, and gets its old value back; with None, the new value is
-        dropped. `is_undiscovered` then tells the caller to run the step again. A change that cannot
-        be swapped, as in an unknown C object, is left in `unswappable` for the caller to refuse.
+        The new value becomes `program`'s version, or is dropped if `program` is None.
+        `is_undiscovered` then tells the caller to run the step again. A change that cannot be
+        swapped, as in an unknown C object, is left in `unswappable` for the caller to refuse.
         """
         changed: Store = {}
         kept = {} if program is None else COPIES.hold(program).globals
         self.unswappable = []
         for watch in touched(self.scan.watches):
             is_settled = True
-            # A program has a context of its own already. Imports are for all programs.
+            # Skip context variables, which each program has separately anyway, and `sys.modules`,
+            # which all programs share.
             is_exempt = type(watch.target) is ContextVar or watch.target is sys.modules
             for path, name in () if is_exempt else changes(watch):
                 if self.is_declared(path, watch):
@@ -273,7 +282,7 @@ class OwnGlobals(SharedState):
                 if (id(found.target), found.name) not in self.keys:
                     self.own(label, found)
                     found.swap_out(changed, kept)
-                else:  # it was changed between steps, as by a property, and is only put back
+                else:  # already owned: undo a change made between steps, as by a property
                     found.label = label
                     found.swap_out({}, kept)
                     kept.pop(label, None)
@@ -292,10 +301,10 @@ class OwnGlobals(SharedState):
 
     @override
     def update(self) -> None:
-        """After the scan has grown, own its new C objects, such as an `itertools.count`, at once.
+        """Own the C objects that the scan has newly found, such as an `itertools.count`.
 
-        A watch could not tell what they held before a change. An SQLite connection cannot be owned,
-        so its watch is only made to notice writes.
+        They are owned before any change, because a watch could not restore their old content. An
+        SQLite connection cannot be owned, so its watch only detects writes.
         """
         for watch in islice(self.scan.watches, self.watches_seen, None):  # the list may grow
             if type(watch.target) is ContextVar:  # all contexts share its default
@@ -307,7 +316,7 @@ class OwnGlobals(SharedState):
             found = is_new and native_variable(watch.target)
             if found and not self.is_declared(watch.path, watch):
                 self.own(self.new_label(watch.path), found)
-                # A swap may leave other objects inside it, with the same meaning.
+                # Compare by value: a swap may replace the object's parts with equal ones.
                 watch.read = partial(read_variable, found)
                 watch.record()
             elif is_new and native_base(type(watch.target)).__module__ == "sqlite3":
@@ -319,9 +328,10 @@ class OwnGlobals(SharedState):
         super().update()
 
     def own_loggers(self) -> None:
-        """Own the settings of loggers now that the user's code could learn them.
+        """Own the loggers' settings, now that the user's code could observe them.
 
-        No watch covers them. So earlier steps may have changed them unseen, and must be repeated.
+        No watch covers the settings, so earlier steps may have changed them unnoticed. If any step
+        has run, the search must restart.
         """
         loggers = self.loggers
         if loggers.label in self.owned or self.is_harmless(loggers.label):
@@ -358,9 +368,10 @@ class OwnGlobals(SharedState):
 
     @override
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
-        """Watch the globals that `code` names, before it first runs. `namespace` is its module's.
+        """Watch the globals that `code` names, before it first runs. `namespace` is its globals.
 
-        A program's step removes its stubs for the scan. Another node's may still be in place.
+        A program's stubs are removed during the scan, but the stubs of any other kind of node may
+        still be in place.
         """
         if id(code) not in self.scan.code:
             self.scan.add_running(code, namespace, may_have_stubs=RUNNING.effects is None)
@@ -368,34 +379,34 @@ class OwnGlobals(SharedState):
 
     @override
     def remove(self, watch: Watch) -> None:
-        """Stop watching an object. The list shrinks, so `update` must resume one earlier."""
+        """Stop watching an object, and adjust the index at which `update` resumes."""
         super().remove(watch)
         self.watches_seen -= 1
 
     @override
     def schedule(self) -> None:
-        """Compare everything after each call. A change that is noticed late has no culprit."""
+        """Have every watch compared after each call, so that each change is traced to its step."""
         self.frequent = self.scan.watches
         self.deferred = self.inert = []
 
     @override
     def assign_turn(self, watch: Watch) -> None:
-        """Do nothing. The base class decides how often to compare a watch; here it is always."""
+        """Do nothing: every watch is compared after every call, so none needs a schedule."""
         pass
 
     # ---- changes outside steps -------------------------------------------------------------------
 
     def accept_imports(self) -> None:
-        """Allow for imports between steps, as by a diagnosis, which builds the network again."""
+        """Accept the changes made by imports between steps, such as those of a diagnosis."""
         if self.modules != len(sys.modules):
             self.accept_changes(self.scan.watches)
 
     @override
     def accept_changes(self, watches: Iterable[Watch]) -> None:
-        """Take the present values for the import's. No program's versions may be swapped in.
+        """Treat the globals' present values as the import's values. No program may be swapped in.
 
-        States store only how an owned global differs from that value. So if one has changed, they
-        no longer mean the same, and `is_outdated` asks for a new search.
+        States store only how an owned global differs from the import's value. So if an owned global
+        has changed, the known states are wrong, and `is_outdated` asks for a new search.
         """
         watches = touched(watches)
         for watch in watches:
@@ -403,16 +414,17 @@ class OwnGlobals(SharedState):
                 self.is_outdated |= (id(watch.target), name) in self.keys
         for each in self.owned.values():
             each.rebase()
-        self.loggers.rebase()  # which may be owned later
+        self.loggers.rebase()  # the loggers may become owned later
         super().accept_changes(watches)
         self.modules = len(sys.modules)
 
     @contextmanager
     def preserved(self) -> Iterator[None]:
-        """Undo what happens meanwhile. The finalizers of discarded copies change globals too.
+        """Undo all changes that are made to globals within this context.
 
-        This surrounds the garbage collection of programs that the search no longer needs. A watch
-        that differed beforehand gets that content back, so that its change is still noticed.
+        It surrounds the garbage collection of discarded programs, whose finalizers may change
+        globals. An object that had already changed gets that changed content back, so that its
+        watch still notices the change.
         """
         before = {watch: watch.contents() for watch in touched(self.scan.watches)}
         variables = [
@@ -436,23 +448,23 @@ class OwnGlobals(SharedState):
 
 
 def read_variable(variable: Variable, _target: object) -> tuple[object]:
-    """Serve as a watch's `read`, so that it compares a C object by the value that is swapped."""
+    """Return a C object's swappable value. This serves as the `read` function of its watch."""
     return (variable.read(),)
 
 
 def read_database(target: Any) -> tuple[object, ...]:
-    """Notice a write to an import's SQLite connection, of which no program can have a copy."""
+    """Return the write count of a global SQLite connection, so that its watch notices writes."""
     try:
         return (getattr(target, "connection", target).total_changes,)
-    except Exception:  # it is closed, or is a row
+    except Exception:  # the connection is closed, or `target` is a row
         return ()
 
 
 def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:
-    """Yield the path of each change, and the attribute's name unless the content has changed.
+    """Yield (path, attribute name) for each change. The name is None if the content changed.
 
     `app.count = 1` gives ("app.count", "count"), and `app.LOG.append(1)` gives ("app.LOG", None).
-    The checker's own stand-ins, and attributes that the watch finds irrelevant, are left out.
+    The checker's own replacements, and attributes that the watch finds irrelevant, are left out.
     """
     if not isinstance(watch, AttributeWatch):
         yield from ((path, None) for path, _ in [*watch.changes()])
@@ -465,7 +477,7 @@ def changes(watch: Watch) -> Iterator[tuple[str, str | None]]:
         # SQLAlchemy adds a `backref` to a mapped class only once for all programs.
         if is_a(watch.target, type) and old is UNSET and is_declaration(new):
             continue
-        # A `cached_property` may hold a connection, or a stale value.
+        # A newly filled `cached_property` can be state: it may hold a connection, or a stale value.
         is_cached = old is UNSET and is_a(stored_attribute(kind, str(name)), cached_property)
         is_state = is_cached and (is_user_code(kind) or not is_immutable(new))
         if is_state or watch.is_relevant(str(name), old, new):

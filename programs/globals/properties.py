@@ -1,15 +1,20 @@
-"""Which program's globals does a property see?
+"""Decide which program's version of a global a property sees, and swap that version in.
 
-A property of one program sees that program's. With several, each global that a call has read
-(`reads.py`) must have one candidate: the program whose attributes lead to it or, if the property
-names it, the one that has changed it. Otherwise the property is refused. The import's values would
-make it hold for no reason.
+A *property* is a user's function that checks a state, and takes nodes as its parameters. Once a
+program changes a global, the global is *owned*: each program has its own version. Between steps,
+the global has the value that the import left. A property that saw this value could hold wrongly.
 
-A program's version of an owned global is in `_loop.globals` if it differs from the import's value.
-`shared.applied(program)` swaps in all the versions of one program.
+A property that takes one program sees that program's versions. If it takes several, each global
+that it reads must belong to exactly one of them. That is the program whose attributes lead to the
+global or, if the property names the global directly, the program that changed it. Otherwise the
+check ends with an error.
 
-There are two analyses. `Reach` reads code, and finds what any call might read. `Reads` starts from
-the code that an `Observation` has seen one call run, and so finds far less.
+`_loop.globals` holds a program's versions that differ from the import's values, and
+`shared.applied(program)` swaps them in.
+
+Two analyses find the globals that a property reads. `Reach` inspects code, and finds what any call
+might read. `Reads`, in `reads.py`, starts from the code that one call really ran, and so finds far
+less.
 """
 
 from __future__ import annotations
@@ -51,24 +56,24 @@ REFLECTION = ("attrgetter", "getattr", "vars", "__dict__")  # may read any attri
 
 
 class Reach(Scan):
-    """What some code or data may lead a property to, in any call.
+    """The objects that a property might reach from some code or data, in any call.
 
-    Of a class or a node, only the members that the code names count. Its other methods are the
-    program itself, which leads to all of its globals.
+    A member of a class or node is followed only if the code names it. Following all methods would
+    cover the whole program, and so all its globals.
 
-    The base class empties `queue`, whose items are (path, value), and calls a `visit_` method for
-    each. It collects their addresses in `visited`, and the names that code uses in `attributes`.
+    The base class takes each (path, value) from `queue`, and calls a `visit_` method. It collects
+    the values in `visited`, by address, and the names that the code uses in `attributes`.
     """
 
     def __init__(self, values: Iterable[object], reader: Reach | None = None) -> None:
-        """Walk all that `values` lead to.
+        """Walk everything that `values` lead to.
 
-        `reader` is the reach of the code that gets these values.
+        `reader` is the `Reach` of the code that receives these values. Its names count here too.
         """
         super().__init__(lambda _: False)
         self.attributes = dict(reader.attributes) if reader else {}
         self.reflects: bool = reader is not None and reader.reflects
-        self.members: list[tuple[str, object]] = []  # of classes and nodes; not named so far
+        self.members: list[tuple[str, object]] = []  # members that no code has named so far
         self.queue.extend(("", value) for value in values)
         self.finish()
         self.names_log_setting: bool = names_reader(self.code.values()) or (
@@ -77,7 +82,7 @@ class Reach(Scan):
 
     @override
     def visit_class(self, kind: type) -> None:
-        """Hold a class's members back until some code names them, and go on to its bases."""
+        """Put a class's members aside until some code names them, and queue its bases."""
         if is_roamcheck(kind):
             return
         self.members += vars(kind).items()
@@ -85,13 +90,16 @@ class Reach(Scan):
 
     @override
     def visit_function(self, function: FunctionType) -> None:
-        if acyclic_parts(function):  # it reads `net.nodes` in code that no scan enters
+        if acyclic_parts(function):  # this built-in property reads `net.nodes` in unscanned code
             self.add_attribute("nodes")
         super().visit_function(function)
 
     @override
     def visit_data(self, path: str, value: object) -> None:
-        """Hold a node's attributes back until named. Skip loops and tasks: they lead to all."""
+        """Visit an object, but put a node's attributes aside until some code names them.
+
+        Skip asyncio's loops and tasks, which lead to everything in the program.
+        """
         if is_a(value, Node):
             self.members += [item for item in attributes(value).items() if item[0] != "_loop"]
             self.queue.append((path, type(value)))
@@ -100,7 +108,7 @@ class Reach(Scan):
 
     @override
     def finish(self) -> None:
-        """Walk until nothing is new: a member's code may name others that were held back."""
+        """Walk until nothing new is found. A member's code may name members that were put aside."""
         while self.queue:
             super().finish()
             members, self.members = self.members, []
@@ -112,7 +120,7 @@ class Reach(Scan):
 
     @override
     def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
-        """Also take strings for names of attributes, and note code that may read any attribute."""
+        """Visit code, taking its strings as attribute names. Note if it may read any attribute."""
         super().visit_code(outer, namespace)
         for code in nested_code(outer):
             for constant in code.co_consts:  # as in `getattr(node, "log", None)`
@@ -126,10 +134,10 @@ class Reach(Scan):
         return name in self.attributes or (self.reflects and is_data)
 
     def includes(self, owned: Global) -> bool:
-        """Return whether the walk has met a global: the attribute `name` of `target`, or all of it.
+        """Return whether the walk has reached an owned global.
 
-        A variable of a module or a class must also be named. For `os.environ`, a name such as
-        `getenv` is enough, since the walk does not enter the standard library.
+        A variable of a module or class counts only if the code names it. For `os.environ`, a name
+        such as `getenv` is enough, since the walk does not enter the standard library.
         """
         address = id(owned.target)
         if (namespace := self.namespaces.get(address)) is not None and owned.name is not None:
@@ -144,29 +152,35 @@ class Reach(Scan):
 
 
 def is_queue(value: object) -> bool:
-    """Tell asyncio's queues and locks, which may be globals, from its tasks and transports."""
+    """Return whether a value is an asyncio queue or lock, which unlike a task may be a global."""
     return type(value).__module__ in ("asyncio.queues", "asyncio.locks")
 
 
 class PropertyGlobals:
-    """Shows the globals of programs to the property `functions` of one network."""
+    """Swaps in the right programs' globals whenever a property of one network is called."""
 
     def __init__(
         self, shared: OwnGlobals, kinds: Sequence[object], functions: Sequence[object]
     ) -> None:
         self.shared = shared
         self.roots = [*functions, *kinds]
-        self.reach: Reach | None = None  # of all the properties
-        self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property, and what it names
-        self.readers: set[int] = set()  # those that have read a clock, or several programs' globals
-        self.given: dict[int, set[str]] = {}  # likewise, the programs that its calls have got
-        self.reads: dict[object, Reads] = {}  # by all that they depend on
+        self.reach: Reach | None = None  # what all the properties together may reach
+        self.known: dict[int, tuple[Any, Reach]] = {}  # by address: a property and its `Reach`
+        # The addresses of the properties that have read a clock, or the globals of several
+        # programs.
+        self.readers: set[int] = set()
+        self.given: dict[int, set[str]] = {}  # by a property's address, the programs passed to it
+        self.reads: dict[object, Reads] = {}  # cached analyses, keyed by all their inputs
         self.reflective: dict[int, tuple[CodeType, bool]] = {}  # see `Observation`
         self.clocks = PropertyClocks(shared, self.readers)
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
-        """Return whether a property that reads these values of a node may see more of it."""
-        # An error is excused only during `start_up`, so no later state may reuse that result.
+        """Return whether a property's result may depend on more of `node` than these `values`.
+
+        For example, the property may read the program's clock or its versions of globals.
+        """
+        # A property's error is excused only during `start_up`, so no later state may reuse a result
+        # from that phase.
         if is_program(node) and (node._loop.start_up or node._loop.clock.precision.is_observed):
             return True
         if not is_program(node) or not node._loop.globals:
@@ -183,7 +197,10 @@ class PropertyGlobals:
     def adapt(
         self, function: Callable[..., Any], call: PropertyCall, on_copies: bool = False
     ) -> PropertyCall:
-        """Wrap `call`, which evaluates the property `function`, to show it globals and clocks."""
+        """Wrap `call`, which evaluates the property `function`, to give it globals and clocks.
+
+        `on_copies` means that the property gets copies of the nodes, so extra calls do no harm.
+        """
         if id(function) not in self.known:
             self.known[id(function)] = function, Reach([function])
         _, named = self.known[id(function)]
@@ -204,7 +221,10 @@ class PropertyGlobals:
             return by_classes[classes]
 
         def call_with_globals(arguments: dict[str, Any]) -> bool | str:
-            """Use the versions of the programs among the arguments; of all, with `net.nodes`."""
+            """Call the property with the globals of the programs that it takes.
+
+            A property that reads `net.nodes` takes all programs.
+            """
             nodes = [value for name, value in arguments.items() if name != "net"]
             if "net" in arguments and may_read_all(nodes):
                 nodes += arguments["net"].nodes.values()
@@ -231,11 +251,11 @@ class PropertyGlobals:
         arguments: dict[str, Any],
         programs: list[ProgramNode],
     ) -> bool | str:
-        """Repeat a call until it has had the right version of each global that it has read.
+        """Call a property of several programs until it sees the right version of each global.
 
-        The first call sees the import's values. With other versions it may take another branch, and
-        read further globals. `chosen` only grows, so this ends. An exception, like a result, counts
-        only if no version was missing.
+        The first call sees the import's values. With other versions, the property may take another
+        branch and read further globals. `chosen` only grows, so the loop ends. A result or an
+        exception counts only if no version was missing.
         """
         seen = Observation(self.reflective)
         candidates = partial(self.candidates, function, seen, arguments, programs)
@@ -260,31 +280,33 @@ class PropertyGlobals:
         arguments: dict[str, Any],
         programs: list[ProgramNode],
     ) -> dict[Global, ProgramNode]:
-        """Return the program whose version of each global the executed code is to see.
+        """Return, for each global that the call has read, the program whose version it must see.
 
-        A *holder* of a global is a program whose attributes lead to it, or one that has changed it
-        if the property names it directly. So `a.store.size() > b.limit` sees a's version of what
-        `size` reads. Raises ModelError for two holders, or for a *stray* global: one that is read
-        by code to which neither the property nor a program is seen to lead.
+        That program is the global's *holder*: a program whose attributes lead to the global or, if
+        the property names the global directly, a program that has changed it. So `a.store.size() >
+        b.limit` sees a's version of whatever `size` reads.
+
+        Raises ModelError if a global has two holders, or is *stray*: read by code that cannot be
+        traced back to the property or a program.
         """
         key = len(self.shared.owned), id(function), *seen.executed
 
         def reads_of(reflects: bool, others: tuple[str, ...] = ()) -> Reads:
-            """Reuse the analysis of the executed code: most calls of a property run the same."""
+            """Return a cached `Reads`, since most calls of a property run the same code."""
             if (reads := self.reads.get((key, reflects, others))) is None:
                 reads = Reads(self.shared, seen.executed, reflects, function, others)
                 self.reads[key, reflects, others] = reads
             return reads
 
         def others(program: object) -> tuple[str, ...]:
-            """Return the parameters for other nodes: `b.log` reads nothing from the program `a`."""
+            """Return the property's parameters that hold nodes other than `program`."""
             return (*(n for n, node in arguments.items() if node is not program and n != "net"),)
 
         reflects = bool(seen.inspected) and has_globals(reads_of(True).reach(seen.inspected))
         reads = reads_of(reflects)
         named = reads.reach_from_import(function)
         reaches = [self.reach_from(each, reads_of(reflects, others(each))) for each in programs]
-        if has_globals(named):  # a version of it may lead to others
+        if has_globals(named):  # a program's version of a global may lead to further globals
             for program in programs:
                 with self.shared.applied(program):
                     named = named | reads.reach(function, is_between_steps=False)
@@ -306,12 +328,13 @@ class PropertyGlobals:
     def reach_from(self, program: ProgramNode, reads: Reads) -> Found:
         """Return the globals and code that the property can have reached through one program.
 
-        Most steps leave most programs unchanged, so this is cached until it is next swapped in.
+        The result is cached until the program is next swapped in, since most steps leave most
+        programs unchanged.
         """
         remains = COPIES.hold(program)
         if (found := remains.reads.get(reads)) is None:
             found = reads.reach(program)
-            if has_globals(found):  # its version may lead to others
+            if has_globals(found):  # the program's own versions may lead to further globals
                 with self.shared.applied(program):
                     found = reads.reach(program, is_between_steps=False)
             remains.reads[reads] = found
@@ -321,7 +344,7 @@ class PropertyGlobals:
     def mixed(self, chosen: dict[Global, ProgramNode]) -> Iterator[None]:
         """Swap in each global from the program that was chosen for it, and out again afterwards.
 
-        A swap moves entries of the dict that it gets, so it gets a copy of the program's.
+        `swap_in` removes entries from the dict that it gets, so it gets a copy of `_loop.globals`.
         """
         stores = {
             owned: (dict(program._loop.globals), COPIES.hold(program).globals)
@@ -340,9 +363,10 @@ class PropertyGlobals:
             raise
 
     def unseen(self) -> Iterator[tuple[Any, Global, set[str]]]:
-        """Yield each property that names a global which only other programs than its own change.
+        """Yield (property, global, programs passed) where a property misses changes to a global.
 
-        With it come that global, and the names of the programs that the property has taken.
+        That happens if the property names the global, but none of the programs passed to it has
+        changed that global, while another program has.
         """
         for address, given in self.given.items():
             function, named = self.known[address]
@@ -357,7 +381,7 @@ class PropertyGlobals:
                 raise ambiguity(function, owned)
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Warn of a property that takes programs, but none that changes a global which it names."""
+        """Warn if a property names a global that is changed only by programs it does not take."""
         for function, owned, given in self.unseen():
             if given:
                 changer = min(self.shared.changers[owned.label])
@@ -384,7 +408,7 @@ def shown(owned: Global) -> str:
 
 
 def ambiguity(function: Callable[..., Any], owned: Global) -> ModelError:
-    """Return the refusal of a property for which no single program's version is the right one."""
+    """Return the error for a property that reads a global without saying whose version it means."""
     return ModelError(
         f"{function_label(function)} may read {shown(owned)}, of which each program has its own;"
         " let it take exactly one program, or keep a copy of the value in self"

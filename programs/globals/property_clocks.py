@@ -1,17 +1,26 @@
-"""Show properties the clocks of their programs, and find the answers that the model's time hides.
+"""Let properties read their programs' virtual clocks, and detect answers that those clocks distort.
 
-A model's clock jumps from timer to timer, but a real one passes every moment between. A lease may
-run out there, in no state of the model. And without `latency`, one program's clock may lag behind
-another's, so that an expired lease seems to last. Both are found by *probes*: further calls of the
-property, with clocks that are shown ahead. A probe gives a warning or a refusal, never a verdict.
+A *property* is a user's function that checks a state. Its *answer* is True if it holds. The model's
+time can mislead a property in two ways:
 
-`seen` is the `ClockObservation` that answered one call's uses of the time. It has the `clocks` of
-all the property's programs, the `units` (in nanoseconds) of those that were read, and the `place`
-of the first reading, or "". Its `margins` say how much later each comparison would have turned.
+* A model's clock jumps from timer to timer, but a real clock passes every moment between. A lease
+  may expire at such a moment, which no state of the model shows.
+* Without `latency`, one program's clock may *lag* behind another's, so an expired lease seems
+  valid.
 
-States hold only as much of the time as is known to matter. `precision`, which all clocks share,
-gathers in `needed` what more they must hold, and its `verify` then restarts the search. Its `tick`
-is None unless the network has a `latency`. A property returns True, or else has failed.
+Both are found by *probes*: extra calls of the property, with the clocks set ahead. A probe can
+cause a warning or an error, but never a verdict.
+
+`seen` is the `ClockObservation` that served one call's clock readings. It has:
+
+* `clocks`: the clocks of all the property's programs.
+* `units`: for each clock that was read, the units used, in nanoseconds.
+* `place`: the source line of the first reading, or "".
+* `margins`: how much later each comparison would have had the opposite result.
+
+States include only as much of the time as is known to matter. All clocks share a `precision`, which
+collects further requirements in `needed`. Its `verify` then restarts the search. Its `tick` is None
+unless the network has a `latency`.
 """
 
 from __future__ import annotations
@@ -36,25 +45,27 @@ from roamcheck.programs.runtime.time.readings import Readings
 from roamcheck.programs.runtime.time.timeline import MICROSECOND, SECOND
 
 Evaluate = Callable[[], bool | str]
-MAX_PROBES = 48  # in one wait; enough to double a second up to a year
-EVEN_PROBES = 16  # the parts into which a wait is cut, if comparisons cannot be seen
+MAX_PROBES = 48  # the most probes per skipped interval; enough to double a second up to a year
+# If a property's comparisons are unseen, probe an interval in this many equal parts.
+EVEN_PROBES = 16
 
 
 class PropertyClocks:
-    """Calls the properties of one network. Their functions are known by address."""
+    """Calls a network's properties with virtual clocks. It identifies each by its `id`."""
 
     def __init__(self, shared: SharedState, readers: set[int]) -> None:
-        self.shared = shared  # knows the objects from import time, which are no program's
-        self.readers = readers  # gains those that have read a clock
-        # By instruction, whether its reading is only printed, and so may be the real time.
+        self.shared = shared  # knows the objects from import time, which belong to no program
+        self.readers = readers  # each property that reads a clock is added
+        # For each instruction that reads a clock, whether the reading is only printed. Such a
+        # reading may be the real time.
         self.printed: dict[tuple[CodeType, int], bool] = {}
-        self.decisive: dict[int, bool] = {}  # the answer that settles a verdict, if one does
-        self.settled: set[int] = set()  # those that have given it, and need no more probes
-        self.has_constraint = False  # an answer outside it settles nothing
-        self.is_sampling = False  # single runs can afford a common clock, unlike a whole search
+        self.decisive: dict[int, bool] = {}  # by property, the answer that settles its verdict
+        self.settled: set[int] = set()  # the properties that gave that answer; no more probes
+        self.has_constraint = False  # if so, a state may be excluded, so no answer settles
+        self.is_sampling = False  # True in single runs, which can afford one clock for all programs
 
     def declare(self, network: Network) -> None:
-        """Learn which answers matter: False for an invariant, True for a goal, else both."""
+        """Record each property's decisive answer: False for invariants, True for `sometimes`."""
         uses = Counter(id(f) for _, (_, funcs) in declared_properties(network) for f in funcs)
         answers = {id(function): False for function in (*network.always, *network.every_step)}
         answers |= {id(function): True for function in network.sometimes}
@@ -70,9 +81,11 @@ class PropertyClocks:
     def call(
         self, function: object, programs: Sequence[Any], evaluate: Evaluate, on_copies: bool
     ) -> bool | str:
-        """Return `evaluate()`, which calls the property `function`. May request a rebuild.
+        """Return `evaluate()`, which calls the property `function`, with virtual clocks.
 
-        Only copies are probed, since a look at a cache may evict what has expired by then.
+        This may restart the search with more precise clocks. The property is probed only if it runs
+        on copies of the nodes (`on_copies`), since a probe could evict expired entries from a
+        cache.
         """
         seen = self.observation(programs)
         needed = seen.clocks[0].precision.needed if programs else None
@@ -84,8 +97,8 @@ class PropertyClocks:
                 result: bool | str = with_observed_clocks(seen.run, evaluate)
         except Exception as error:
             for clock in seen.units:
-                # A reading only poses as a float. If that caused the error, restart with plainer
-                # ones.
+                # A clock reading only imitates a float. If that caused the error, restart with more
+                # float-like readings.
                 clock.inspect([error])
             self.require_valid(function, seen, needed)
             raise
@@ -95,7 +108,10 @@ class PropertyClocks:
         return result
 
     def require_valid(self, function: object, seen: ClockObservation, needed: object) -> None:
-        """Raise a call's refusal, or restart if states must hold more than was `needed` before."""
+        """Raise ModelError if the call misused a clock, or restart if it needs more precise clocks.
+
+        `needed` is the value that `precision.needed` had before the call.
+        """
         if self.is_sampling and (seen.place or seen.refusal) and may_lag(seen):
             raise RebuildWith(COMMON_CLOCK) from None
         if seen.refusal:
@@ -111,14 +127,14 @@ class PropertyClocks:
     def review(
         self, function: object, seen: ClockObservation, evaluate: Evaluate, answer: bool
     ) -> None:
-        """Refuse an answer that is due to a lagging clock, and warn of one that does not last.
+        """Refuse an answer caused by a lagging clock, and warn if it changes at a skipped time.
 
-        A decisive answer, such as a violated invariant, must not be an artefact of lag. If it is
-        not, the verdict is settled, and an earlier warning is moot. Any other answer is tried again
-        at the times that the model skips.
+        A decisive answer, such as a violated invariant, must not be caused by lag. If lag is not
+        the cause, the verdict is settled, and an earlier warning is withdrawn. After any other
+        answer, the property is called again at the times that the model skips.
         """
         precision = seen.clocks[0].precision
-        if precision.has_common_clock:  # none lags, and the verdict names the times that it visits
+        if precision.has_common_clock:  # no lag, and the verdict lists the times visited
             return
         decisive = self.decisive.get(id(function))
         label = function_label(function)
@@ -162,16 +178,19 @@ class PropertyClocks:
         clocks: list[Readings],
         longest: int,
     ) -> int | None:
-        """Return a wait of these clocks, up to `longest`, after which the answer is another."""
+        """Return a time by which advancing `clocks` changes the answer, or None if none is found.
+
+        The time is in nanoseconds, and at most `longest`.
+        """
         waits = {longest}
-        if seen.has_plain_readings:  # their comparisons are unseen, so try even and doubling waits
+        if seen.has_plain_readings:  # plain floats hide comparisons: try even and doubling waits
             waits.update(longest * part // EVEN_PROBES for part in range(EVEN_PROBES))
             waits.update(SECOND << power for power in range((longest // SECOND).bit_length()))
         wait = 0
         for left in reversed(range(MAX_PROBES)):
             if wait >= longest:
                 break
-            # Go just beyond the time at which each comparison of the last call would turn.
+            # Also try just after each time at which a comparison in the last call would flip.
             for unit in set[int]().union(*seen.units.values()):
                 turns = (margin * unit for margin in seen.margins if 0 <= margin * unit < longest)
                 waits.update(wait + round(turn) + MICROSECOND for turn in turns)
@@ -191,10 +210,10 @@ def may_lag(seen: ClockObservation) -> bool:
 
 
 def unexplored_waits(seen: ClockObservation) -> Iterator[tuple[list[Readings], int]]:
-    """Yield clocks that may really move together while no state changes, and by how much.
+    """Yield (clocks, time) for clocks that could really advance together without a new state.
 
     A clock may run until just before its next timer or tick, unless its loop has callbacks ready.
-    Without `latency`, each one that was read may also move alone.
+    Without `latency`, each clock that was read may also advance alone.
     """
     waits = {}
     for loop in (program._loop for program in seen.programs):
@@ -205,10 +224,10 @@ def unexplored_waits(seen: ClockObservation) -> Iterator[tuple[list[Readings], i
 
 
 def probe(observation: ClockObservation, evaluate: Evaluate) -> bool | None:
-    """Return a property's answer, or None if it raises. No state need hold what it has used.
+    """Call a property with the clocks of `observation`. Return its answer, or None if it raises.
 
-    A probe is no part of the model. So its requests for a more precise clock are taken back, along
-    with the lines that they blame (`reasons`).
+    A probe is not part of the model. So its requests for a more precise clock are undone, along
+    with the source lines recorded for them in `reasons`.
     """
     precision = observation.clocks[0].precision
     needed, reasons = precision.needed, dict(precision.reasons)

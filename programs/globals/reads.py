@@ -1,16 +1,18 @@
-"""Which globals can one call of a property have read?
+"""Find the globals that one call of a property (a user's check of a state) may have read.
 
-Through its server, its peers and their classes, a program's data leads to nearly every global of
-its libraries. A property reads few of them. So the call is traced, and the data is followed only
-through the attributes that are named by the code that really ran. A container counts as a whole,
-since C code may compare or copy all of it.
+Each program has its own version of a global that any program has changed. Such a global is *owned*.
+`properties.py` must swap in the right version of each owned global that a property reads.
 
-Only owned globals matter. Such a `Global` is the attribute `name` of its `target` or, without a
-name, the target's content. Code *reflects* if it reads attributes without naming them, as `vars`
-does. *Checked* code is the user's or a library's.
+A program's data leads to nearly every global of its libraries, but a property reads few of them. So
+the call is traced, and the data is followed only through attributes named by the code that really
+ran. A container is followed as a whole, since C code may compare or copy all of it.
 
-Invariant: in doubt, a global counts as read. One too many may refuse a property. One too few would
-show it the import's value, and it could hold wrongly.
+In doubt, a global counts as read. An extra global may get a property refused. A missing global
+would keep the value from import time, so the property could hold wrongly.
+
+A `Global` is the attribute `name` of its `target` or, without a name, the target's content. Code
+*reflects* if it reads attributes without naming them, as `vars` does. *Checked* code is the user's
+or a library's.
 """
 
 from __future__ import annotations
@@ -53,27 +55,29 @@ CONSTANT_NAME = re.compile(
 
 
 class Observation:
-    """What the calls of a property on one state have been seen to do."""
+    """A record of the code that a property's calls on one state have run."""
 
     def __init__(self, reflective: dict[int, tuple[CodeType, bool]]) -> None:
         self.executed: Executed = {}
-        # By address: code, and whether it is the standard library's and may read any attribute.
+        # A cache, by the address of a code object: the code, and whether it is standard library
+        # code that may read any attribute.
         self.reflective = reflective
-        self.inspected: list[object] = []  # the arguments of such code, as of `asdict`
+        self.inspected: list[object] = []  # the arguments passed to such code, as to `asdict`
 
     def call(self, function: Callable[[Any], Any], argument: object) -> Any:
         """Return `function(argument)`, and record each Python function that runs meanwhile."""
         previous = sys.gettrace()
-        sys.settrace(self.note)  # the guards have the profile hook
+        sys.settrace(self.note)  # the profile hook is taken by the guards
         try:
             return function(argument)
         finally:
             sys.settrace(previous)
 
     def note(self, frame: FrameType, _event: str, _argument: object) -> None:
-        """Record the code of a new frame. As a trace function, it returns None to skip the lines.
+        """Record the code of a new frame. This trace function returns None, to skip line events.
 
-        Standard code that reflects, such as `asdict`, is taken to do so only on its arguments.
+        Standard library code that reflects, such as `asdict`, is assumed to inspect only its
+        arguments.
         """
         code = frame.f_code
         self.executed[id(code)] = code, frame.f_globals
@@ -85,10 +89,11 @@ class Observation:
 
 
 class Reads:
-    """What the `executed` code can read, of the globals that are owned so far.
+    """An analysis of which owned globals the `executed` code can read.
 
-    With `reflects`, it reads any attribute. `function` is the property, which does not read from
-    the program in question what it reads from its parameters `others`.
+    With `reflects`, the code may read any attribute. `function` is the property. When the analysis
+    is for one program, `others` names the parameters that hold other nodes, and the attributes that
+    `function` reads from them are ignored.
     """
 
     def __init__(
@@ -100,7 +105,7 @@ class Reads:
         others: Collection[str],
     ) -> None:
         """Collect in `names` the attributes that the code reads, apart from the checker's own."""
-        self.executed = {**executed}  # keeps the addresses in use
+        self.executed = {**executed}  # keeps the code alive, so no address is reused
         self.code = {
             address: (code, namespace)
             for address, (code, namespace) in executed.items()
@@ -121,15 +126,15 @@ class Reads:
         self.owned: dict[int, list[Global]] = {}  # by the target's address
         for each in shared.owned.values():
             self.owned.setdefault(id(each.target), []).append(each)
-        # Between steps, the import's objects are always the same, and so is what they lead to.
+        # Between steps, objects from import time never change, so `known` caches what they lead to.
         self.imported = shared.scan.visited
         self.known: dict[int, Found] = {}
 
     def reach(self, root: object, is_between_steps: bool = True) -> Found:
-        """Return what the code can have read by starting from `root`.
+        """Return the owned globals and executed code that the code can reach from `root`.
 
-        Pass `is_between_steps=False` while a program's versions are swapped in. The cached answers
-        for the import's objects do not apply then.
+        Pass `is_between_steps=False` while a program's versions are swapped in. The cached results
+        for objects from import time do not apply then.
         """
         found: Found = set()
         seen = {}
@@ -150,13 +155,13 @@ class Reads:
         return found
 
     def reach_from_import(self, value: object) -> Found:
-        """Cache `reach` for an object from import time, which is the same between any two steps."""
+        """Return `reach(value)`, cached, for an object from import time, which does not change."""
         if id(value) not in self.known:
             self.known[id(value)] = self.reach(value, is_between_steps=False)
         return self.known[id(value)]
 
     def is_named(self, name: str | None) -> bool:
-        """Return whether the code may read an attribute. None, the content, always counts."""
+        """Return whether the code may read attribute `name`. None (the content) always counts."""
         return name is None or self.reflects or name in self.names
 
     def named(self, members: Any) -> list[object]:
@@ -166,11 +171,12 @@ class Reads:
         return [members[name] for name in self.names if name in members]
 
     def parts(self, value: Any, found: Found) -> Iterable[object]:
-        """Return the objects that the code can get from `value` in one move, for `reach` to follow.
+        """Return the objects that the code can get directly from `value`, for `reach` to follow.
 
-        Those are all items of a container, but only the named attributes of an object or module. A
-        class adds its operators, which run without being named. An unknown C object gives all that
-        it refers to. Globals and executed code that are met on the way are added to `found`.
+        A container gives all its items, but an object or module only the attributes that the code
+        names. A class also gives its operators, which run without being named. An unknown C object
+        gives everything that it refers to. Globals and executed code met on the way are added to
+        `found`.
         """
         kind: type = type(value)
         if kind in CONTAINERS:
@@ -195,18 +201,18 @@ class Reads:
             return (value.__repr__.__self__,) if "to NoneType" not in repr(value) else ()
         base = native_base(kind)
         if base is object and kind.__module__ != "typing":
-            cached = own_dict(value)  # which `attributes` leaves out
+            cached = own_dict(value)  # includes cached values, which `attributes` leaves out
             return [kind, *self.named(attributes(value) | cached)]
-        if issubclass(base, asyncio.Future):  # its callbacks lead to the rest of the program
+        if issubclass(base, asyncio.Future):  # skip its callbacks, which lead to everything
             return value._result, value._exception
         if base is weakref.ref:
             return (weakref.ref.__call__(value),)
         return gc.get_referents(value)
 
     def function_parts(self, function: FunctionType, found: Found) -> Iterator[object]:
-        """Yield a function's named attributes; if it has run, also the variables that it uses.
+        """Yield a function's attributes that the code names and, if it has run, its variables.
 
-        Its executed code is added to `found`, so that `stray` knows that it was met.
+        The function's executed code is added to `found`, so that `stray` skips that code.
         """
         yield from self.named(vars(function))
         if id(function.__code__) in self.executed:
@@ -220,7 +226,8 @@ class Reads:
     def code_parts(self, address: int, found: Found) -> list[object]:
         """Return the globals and imported modules that the executed code at `address` may use.
 
-        With `eval` or `globals()`, that is any global of its module. Owned ones go into `found`.
+        Code that uses `eval` or `globals()` may use any global of its module. Owned globals are
+        added to `found`.
         """
         code, namespace = self.code[address]
         names = {*global_names(code)}
@@ -244,9 +251,9 @@ class Reads:
         return [namespace.get(name) for name in names if not name.endswith("__")]
 
     def stray(self, met: Found) -> Found:
-        """Return what is read by the code that has run although it was not `met` on the way.
+        """Return what is read by *stray* code: code that ran, but that no walk has `met`.
 
-        Nothing tells through which program such code was called, and so whose versions it needs.
+        It is unknown through which program such code was called, and so whose versions it needs.
         """
         found: Found = set()
         for address in self.code.keys() - met:
@@ -279,12 +286,11 @@ def assigned_variables(outer: CodeType) -> set[str]:
 
 
 def attribute_names(code: CodeType, ignored: Collection[str] = ()) -> Iterator[str | None]:
-    """Yield the attributes that some code may read. None stands for all.
+    """Yield the names of the attributes that `code` may read, or None if it may read any.
 
-    Those of a chain like `a.raft.term` are left out if its parameter is `ignored`.
-
-    `getattr` with a computed name may read any, as may a pattern like `case Point(x, y)`.
-    `net.nodes` is the checker's own, and reads no program's attribute `nodes`.
+    A chain such as `a.raft.term` is skipped if the parameter `a` is in `ignored`. `getattr` with a
+    computed name may read any attribute, as may a pattern like `case Point(x, y)`. `net.nodes` is
+    skipped, since `net` is the checker's object and not a program.
     """
     if not ANY_ATTRIBUTE.isdisjoint(code.co_names):
         yield None

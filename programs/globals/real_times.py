@@ -1,8 +1,8 @@
-"""Find the globals in which an import has stored the real time.
+"""Find globals such as `STARTED = time.time()`, which hold the real time, to warn the user.
 
-An import runs before any program has a clock. So `now - STARTED` compares the program's time with
-the machine's, and a cache that was filled at the import never expires. Only its size gives such a
-value away.
+A checked program has a virtual clock, but its imports run before that clock exists. So `now -
+STARTED` compares virtual time with real time, and a cache filled during an import never expires.
+Such a value can be recognized only by its magnitude.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from time import monotonic, time  # stubs replace the attributes of the module
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.guards.watches import AttributeWatch, Watch, as_dict
 
-DAY = 86_400  # also covers a deadline, and any time zone
+DAY = 86_400  # how far a real time may be from now; allows for deadlines and time zones
 EARLIEST = monotonic() - 60  # the model may have been imported before this module
 WARNING = (
     "{0} holds the real time of its import, but a program has a clock of its own; set it in"
@@ -25,8 +25,8 @@ WARNING = (
 def is_real_time(value: object) -> bool:
     """Guess whether a value has come from the machine's clock.
 
-    It has if it is within a day of now. A reading of `monotonic` may be as small as any constant,
-    so it must be recent and also have more than four decimals.
+    A wall-clock time is recognized by being within a day of now. A reading of `monotonic` may be as
+    small as any constant, so it must be recent and also have more than four decimals.
     """
     if type(value) is datetime:
         value = (value.replace(tzinfo=None) - datetime(1970, 1, 1)).total_seconds()

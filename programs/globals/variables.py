@@ -1,13 +1,14 @@
-"""The kinds of global that a program can have a copy of, and how each is swapped in and out.
+"""Swap a checked program's own version of each kind of global in and out.
 
-Between steps, every global has its value from after the import. A program stores only those that
-differ from that, so its state does not depend on which globals other programs have changed.
+All programs share one interpreter. Between steps, every global has the *import's value*: the value
+that importing the model left. A program stores only the versions that differ from that value, so
+its state does not depend on which globals other programs have changed.
 
-Invariant: a swap keeps the identity of each object, since `from app import LOG` and the like have
-made aliases. So a name is bound anew, but a container or C object is changed in place.
+A swap keeps the identity of each object, since `from app import LOG` and the like create aliases.
+So a name is rebound, but a container or C object is changed in place.
 
-A `Watch` has `recorded` a shallow copy of its target from before a change. `UNSET` is the value of
-a missing variable. `words` views an object's C struct.
+A `Watch` keeps, in `recorded`, a shallow copy of its target from before a change. `UNSET` is the
+value of a missing variable. `words` gives a view of an object's C struct.
 """
 
 from __future__ import annotations
@@ -50,9 +51,10 @@ Store = dict[str, Any]  # by label
 
 
 class Global:
-    """An attribute `name` of `target` or, without a name, the content of `target`.
+    """One swappable global: the attribute `name` of `target`, or else the content of `target`.
 
-    `changed` is the part of a program's state. `kept` lasts as long, but is not compared.
+    Its methods get a program's two stores. `changed` is part of the program's state. `kept` lasts
+    as long as the program, but is not compared.
     """
 
     label: str
@@ -68,11 +70,11 @@ class Global:
         raise NotImplementedError
 
     def reset(self) -> None:
-        """Restore the value after the import, whether or not a program's version is in."""
+        """Restore the import's value, whether or not a program's version is swapped in."""
         raise NotImplementedError
 
     def rebase(self) -> None:
-        """Take the present value for the one after the import."""
+        """Treat the present value as the import's value from now on."""
 
 
 class Variable(Global):
@@ -88,14 +90,14 @@ class Variable(Global):
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
-        """Write the program's value. If it has none, the import's is in place already."""
+        """Install the program's version, if it has one. Otherwise the import's value stays."""
         if self.label in changed:
             value = changed.pop(self.label)
             self.write(UNSET if value is DELETED else value)
 
     @override
     def swap_out(self, changed: Store, kept: Store) -> None:
-        """Store a value that differs. Even after an equal one, put the import's own object back."""
+        """Restore the import's own object. If the value differed, store it in `changed`."""
         if (value := self.read()) is self.initial:
             return
         if not is_same(value, self.initial):
@@ -121,14 +123,14 @@ class Cache(Variable):
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
-        """Install the program's entries, or else the import's, over any that others have added."""
+        """Replace the cache's entries with the program's own, or else the initial entries."""
         entries = changed.pop(self.label, kept.pop(self.label, self.initial))
         if not is_same(self.read(), entries):
             self.write(entries)
 
     @override
     def swap_out(self, changed: Store, kept: Store) -> None:
-        """Put the program's entries away, and restore the import's.
+        """Store the program's entries, and restore the entries from the import.
 
         Immutable results of a pure function cannot affect behaviour, so they stay out of the state.
         """
@@ -139,19 +141,20 @@ class Cache(Variable):
 
     @override
     def rebase(self) -> None:
-        """Entries that were added outside the programs belong to none of them."""
+        """Do nothing: entries added outside any program must not become the initial entries."""
 
 
 class Container(Global):
-    """A list, dict, set or deque. Each program has a *body*: a plain one with its own content.
+    """A global list, dict, set or deque, which is `target`.
 
-    During a step, the target and the body have exchanged their contents. A body that equals the
-    import's is kept too, since an iterator may point into its memory.
+    Each program has a *body*: a private container with that program's content. For a step, the
+    target and the body exchange their contents. A body is kept even if it equals the import's
+    value, since an iterator may point into its memory.
     """
 
     def __init__(self, target: Any, kind: Any, initial: tuple[Any, ...]) -> None:
         self.target = target
-        self.initial = initial  # its members
+        self.initial = initial  # the members that the import left
         self.kind = kind
         self.exchange = partial(EXCHANGES[kind], target)
 
@@ -169,7 +172,7 @@ class Container(Global):
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
-        """Exchange the target with the program's body, which begins as a copy of the import's."""
+        """Swap in the program's content, which begins as a copy of the import's value."""
         changed.pop(self.label, None)
         if self.label not in kept:
             kept[self.label] = self.body(self.members(self.target))
@@ -177,9 +180,9 @@ class Container(Global):
 
     @override
     def swap_out(self, changed: Store, kept: Store) -> None:
-        """Exchange them back, and make the body part of the state if it differs from the import's.
+        """Swap the import's content back in, and store the program's content if it differs.
 
-        This runs after each step, so lengths and identities are compared before values.
+        This runs after each step, so it compares lengths and identities before values.
         """
         self.exchange(body := kept[self.label])
         if len(body) != self.kind.__len__(self.target):
@@ -194,7 +197,7 @@ class Container(Global):
 
     @override
     def reset(self) -> None:
-        """Rebuild the import's content. After Ctrl-C, it is unknown which of the two holds it."""
+        """Rebuild the import's content, since Ctrl-C may have interrupted an exchange."""
         self.exchange(self.body(self.initial))
 
     @override
@@ -203,14 +206,14 @@ class Container(Global):
 
 
 class Environment(Global):
-    """`os.environ`. Only what differs is stored, so that a state does not depend on the machine."""
+    """The global `os.environ`. States hold only its changes, to be the same on any machine."""
 
     label = "os.environ"
     target = os.environ
 
     def __init__(self) -> None:
         self.data = vars(os.environ)["_data"]
-        self.initial: dict[Any, Any] | None = None  # during a step
+        self.initial: dict[Any, Any] | None = None  # the content before the running step
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
@@ -243,11 +246,12 @@ class Environment(Global):
 
 
 def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> Global | None:
-    """Return what has changed under a watch, ready for `swap_out`; None if it cannot be swapped.
+    """Return a `Global` for a change that a watch has found, or None if it cannot be swapped.
 
-    That is the attribute `name` or, without one, a closure's variable or a container's content. The
-    step has changed it already, so the import's value comes from the watch. For a container, that
-    goes into `kept`, as if `swap_in` had exchanged the two before the step.
+    The global is the attribute `name` or, without a name, a closure's variable or a container's
+    content. It is ready for `swap_out`. The step has already changed it, so the import's value
+    comes from the watch. A container's old content goes into `kept`, as if `swap_in` had run before
+    the step.
     """
     target = watch.target
     found: Variable
@@ -277,7 +281,7 @@ def write_cell(cell: CellType, value: object) -> None:
 
 
 def write_count(counter: object, text: str) -> None:
-    """Set an `itertools.count`, which has no setter, to the state with a `repr` like "count(5)"."""
+    """Set an `itertools.count`, which has no setter, to the state in `text`, such as "count(5)"."""
     exchange_fields(COUNT_FIELDS, counter, itertools.count(*count_arguments(text)))
 
 
@@ -321,7 +325,8 @@ def write_stream(kind: Any, stream: Any, state: tuple[object, ...] | None) -> No
         kind.__setstate__(stream, (*state, None))
 
 
-# How to read and write the C objects of which a watch keeps no more than a checksum or a text.
+# A (read, write) pair for each C type whose watch keeps only a checksum or a text, which is too
+# little to restore the object.
 ACCESSORS: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], object]]] = {
     itertools.count: (itertools.count.__repr__, write_count),
     itertools.cycle: (read_cycle, write_cycle),

@@ -1,8 +1,9 @@
-"""Remember a program's data in the middle of a step, to compare it or to put it back later.
+"""Record a program's data in the middle of a step, to compare or restore it later.
 
-The base class, `Savepoint`, walks from a root and lists all that it meets in `reached`. Unless it
-`skips` an object, it calls `save`, which returns the object's parts and adds to `undo` what
-restores them in place. `save_content` does that for the items of a container.
+The checker needs this to simulate a crash within a step. A `Savepoint`, the base class, walks all
+objects from a root and lists them in `reached`. Unless it `skips` an object, it calls `save`, which
+returns the object's parts and adds to `undo` a function that restores them in place. `save_content`
+does the same for the items of a container.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ TRANSPARENT = (*CONTAINERS, tuple, frozenset, CellType)
 
 
 class DataSavepoint(SparingSavepoint):
-    """Covers the user's objects and files. It stops at the loop, whose tasks cannot be rewound."""
+    """A savepoint of the user's objects and files, but not the loop: tasks cannot be rewound."""
 
     @override
     def skips(self, value: object) -> bool:
@@ -39,29 +40,29 @@ class DataSavepoint(SparingSavepoint):
 
 
 class DurableValue(DataSavepoint):
-    """The value of one durable attribute at one moment.
+    """A snapshot of one attribute that survives a crash, for testing later whether it has changed.
 
-    To freeze it would not do: it may refer to a stream, and so to all that the loop has changed.
+    `freeze` would not do: the value may refer to a stream, and so to all that the loop has changed.
     """
 
     def __init__(self, value: object, references: References) -> None:
         self.hidden: list[object] = []  # the C objects, such as an `itertools.count`
-        self.sizes: list[int] = []  # these show that an item has moved to the next container
+        self.sizes: list[int] = []  # each object's number of parts, which shows if an item moves
         super().__init__(value)
-        # The walk cannot see into C objects, so those are compared by frozen copies. `lenient`
-        # marks one that cannot be read at all, instead of raising.
+        # The walk cannot see into C objects, so they are compared by frozen copies. With `lenient`,
+        # an unreadable object is marked instead of raising an error.
         frozen = [freeze(each, references, lenient=True) for each in self.hidden]
         self.hidden_forms = [each.form for each in frozen]
         self.is_readable = not any(each.unreadable for each in frozen)
 
     @override
     def skips(self, value: object) -> bool:
-        """A reference back to the program does not make its other attributes durable."""
+        """Also skip nodes: referring to the program does not make its other attributes durable."""
         return super().skips(value) or is_a(value, Node)
 
     @override
     def save(self, value: Any) -> Iterator[Any]:
-        """Return an object's parts, and note their number and whether C code hides others."""
+        """Return an object's parts, and record their number. Add an opaque C object to `hidden`."""
         # The last base is `object`, which holds nothing.
         is_built_in = any(base.__flags__ & IS_BUILT_IN for base in type(value).__mro__[:-1])
         if is_built_in and not is_a(value, TRANSPARENT) and not callable(value):
@@ -71,7 +72,7 @@ class DurableValue(DataSavepoint):
         return iter(parts)
 
     def equals(self, other: DurableValue) -> bool:
-        """Return whether both walks have met the same structure, with like objects in turn."""
+        """Return whether two snapshots have the same structure and the same values."""
         if (self.sizes, self.hidden_forms) != (other.sizes, other.hidden_forms):
             return False
         return all(map(self.are_alike, self.reached, other.reached))
@@ -80,7 +81,8 @@ class DurableValue(DataSavepoint):
         """Compare two objects without their parts, which `reached` lists separately."""
         if old is new or type(old) is not type(new):
             return old is new
-        # The parts of a skipped object are not listed, so two of those must count as different.
+        # A skipped object's parts are not listed, so two distinct skipped objects count as
+        # different.
         return old == new if type(old) in SCALARS else not self.skips(old)
 
 

@@ -1,17 +1,17 @@
-"""Packages that the checker runs, but never looks inside.
+"""Let programs use a large package, such as SQLAlchemy, whose inner state the checker ignores.
 
-SQLAlchemy builds much of itself on first use: it configures mappers, generates functions and fills
-thousands of memo tables. None of that changes a result. But to give each program its own version
-would take minutes, and would make the first copy of a program differ from all later ones.
+Normally each program gets its own version of every global variable. But SQLAlchemy builds much of
+itself on first use: it configures mappers, generates functions and fills thousands of caches. None
+of that changes a result. Tracking it would take minutes, and would make the first copy of a program
+differ from all later copies. So such a package is *sealed*:
 
-So such a package is *sealed*:
-
-* Its modules and classes are not watched, so all programs share their variables. That is sound only
-  if these are caches, which the verdict states as an assumption.
-* Its objects count as unreadable, so a program that holds one is compared by history.
-* An object that other code keeps in a global, such as an engine with its pool, is real state. It is
-  watched like any other, so each program gets its own version.
-* Listeners on SQLAlchemy's classes are no caches, so `sqlite/listeners.py` swaps them.
+* All programs share the variables of its modules and classes. That is sound only if these are
+  caches, which the verdict states as an assumption.
+* Its objects count as *unreadable*. A program that holds one is compared by the history of its
+  inputs, and not by its data.
+* An object that other code keeps in a global, such as an engine with its pool, is real state. Each
+  program gets its own version of it.
+* Listeners on SQLAlchemy's classes are not caches, so `sqlite/listeners.py` swaps them.
 
 `references.sealed` has the names of a network's sealed packages. `Scan` stops at their code.
 """
@@ -32,14 +32,14 @@ from roamcheck.nodes.objects.references import References
 
 ALWAYS_SEALED = frozenset({"sqlalchemy"})
 NO_PARTS = Shape(None, (), (), frozenset(), is_mutable=False, is_value=False, has_attributes=False)
-READABLE = (*PROGRAM_TYPES, str, int, BaseException)  # code, or values that mean what they show
+READABLE = (*PROGRAM_TYPES, str, int, BaseException)  # these stay readable even in a sealed package
 
 
 class SealedGlobals(dict[str, Any]):
-    """A program's changed globals, by label, if any of them lies within a sealed object.
+    """The changed globals of a program, by label, in case some lie within a sealed object.
 
-    They count as unreadable too. What a global engine has cached depends on the package's shared
-    variables, and so differs between copies that behave alike.
+    The whole dict counts as unreadable. What a global engine has cached depends on the package's
+    shared variables, and so differs between copies that behave alike.
     """
 
 
@@ -55,7 +55,10 @@ def is_opaque(kind: type, packages: Collection[str]) -> bool:
 
 
 def public_name(name: str, references: References) -> str:
-    """Return what a verdict calls the unreadable class `name`. Sealed ones are mostly private."""
+    """Return the verdict's name for an unreadable class, such as "object of sqlalchemy".
+
+    A sealed package's classes are mostly private, so their own names would not help the user.
+    """
     kind = references.resolve(name)
     if kind is SealedGlobals:
         return "global of a sealed package"
@@ -65,14 +68,17 @@ def public_name(name: str, references: References) -> str:
 
 def opaque_layout(kind: type) -> ClassLayout:
     adapter = Adapter(OPAQUE, refuse_to_read)
-    # The native traversal would take a `base` of `object` for one without content.
+    # With `base=object`, the native traversal would assume that instances have no content.
     return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, has_identity=True)
 
 
 def shape_unless_sealed(
     shapes: Callable[[Any], Shape], packages: Collection[str], kind: Any
 ) -> Shape:
-    """Return `shapes(kind)`, or a shape that makes the audit skip what no state has either."""
+    """Return `shapes(kind)`, or `NO_PARTS` for an unreadable class.
+
+    The audit then skips the same objects that states omit.
+    """
     return NO_PARTS if is_opaque(kind, packages) else shapes(kind)
 
 
@@ -81,9 +87,10 @@ def refuse_to_read(value: object) -> Any:
 
 
 def take_finalizers(registry: dict[Any, Any], packages: Collection[str]) -> dict[Any, Any]:
-    """Remove from a program's `weakref.finalize` registry the callbacks of sealed packages.
+    """Remove and return the `weakref.finalize` callbacks of sealed packages from `registry`.
 
-    Only the copy that first fills a cache registers its clean-up, so states must not have them.
+    Only the copy of a program that first fills a cache registers its clean-up, so states must not
+    include these callbacks.
     """
     sealed = [
         key

@@ -1,7 +1,8 @@
-"""Which *holes*, places where code may hide behaviour from the checker, to report for programs.
+"""Decide which warnings about unexplored behaviour to give for a model with asyncio programs.
 
-Programs run libraries that were not written to be checked, and nearly all of those have sets. A
-warning for each would bury the few on which the user can act.
+A *hole* is code whose behaviour the checker may miss, such as a loop over a set of which only one
+order is checked. Programs use libraries, and nearly all libraries have sets. A warning for each set
+would bury the few warnings on which the user can act.
 """
 
 from __future__ import annotations
@@ -27,10 +28,13 @@ LIST_IT = CodedWarning(
 
 
 class MixedScope(holes.Scope):
-    """For programs beside other nodes, which still need every warning."""
+    """Selects the warnings for a model with both programs and other nodes, which need them all."""
 
     def __init__(self, watch: SetWatch | None = None, unwatched: Container[int] = ()) -> None:
-        """`unwatched` has the addresses of the code that may also run outside programs' steps."""
+        """Store the `watch` that records the iterations over sets in programs' steps.
+
+        `unwatched` has the addresses of the code that may also run outside those steps.
+        """
         self.watch = watch
         self.unwatched = unwatched
 
@@ -41,7 +45,7 @@ class MixedScope(holes.Scope):
 
     @override
     def warning_for(self, use: SetUse) -> CodedWarning | None:
-        """Warn of a use that the watch can see only if it has met a set with several orders."""
+        """Return the warning for a use of a set, or None if `watch` shows that no order matters."""
         warning = super().warning_for(use)
         if self.watch is None or warning is not holes.OWN_SET:
             return warning
@@ -57,7 +61,10 @@ class MixedScope(holes.Scope):
 
 
 class ProgramScope(MixedScope):
-    """For programs alone. Their environment and finalizers are state, and their sets ordinary."""
+    """Selects the warnings for a model whose nodes are all programs.
+
+    Their `os.environ` and finalizers are part of the state, and their sets are built-in ones.
+    """
 
     @property
     @override
@@ -71,12 +78,11 @@ class ProgramScope(MixedScope):
 
     @override
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
-        """Return the user's functions, and the places where a library shards by `hash`.
+        """Return the user's functions, and the places where a library computes `hash(...) % n`.
 
-        The sets of libraries need no analysis: the verdict states that each set has one order.
-
-        The caller analyses the former in full, and warns of the latter, since hashes vary by
-        process.
+        The caller analyses the functions in full, and warns of the places, since hashes vary by
+        process. The sets of libraries need no analysis: the verdict states that each set has one
+        order.
         """
         libraries = [f for f in functions if origin_of(f.namespace) is not Origin.USER]
         places = [location(f.code, line) for f in libraries for line in sharding_uses(f)]

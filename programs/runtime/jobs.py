@@ -1,19 +1,20 @@
-"""Work that a program hands to a thread, without the thread.
+"""Run the calls that an asyncio program submits to a thread pool, without real threads.
 
-A real thread can be neither copied nor scheduled by the search. So a job waits in a list, and
-running it is an input of the node, like a segment or a timer: it comes at any later moment, and in
-one piece. Only `ThreadPoolExecutor` is replaced. What asyncio builds on it is asyncio's own code.
+A real thread can be neither copied nor scheduled by the search. So each call, a *job*, waits in a
+list, and the search runs it in one piece at any later step. Only `ThreadPoolExecutor` is replaced;
+asyncio's code on top of it is unchanged.
 
-A job cannot be suspended. One that sleeps runs on, and its result is held back for that long. One
-that dials, with a blocking `connect`, is unwound, and runs again when the answer has come.
+A job cannot be suspended. If it sleeps, it runs on, and its result is delayed instead. If it
+*dials* (calls a blocking `connect`), an exception aborts it. It runs again from its start when the
+peer has answered.
 
-What it did before the dial must not happen twice. If a second run changes nothing, the effects of
-the first stay. Otherwise they are undone, so the job takes effect in one piece, after its last
-answer. Only its dials come earlier. To undo needs a savepoint from before the run, which is costly.
-So the first such job of a node restarts the search, and only that node's jobs get savepoints.
+What the job did before the dial must not happen twice. If a second run changes nothing, the effects
+of the first run stay. Otherwise they are undone, so that only the dials happen before the job's
+last run. Undoing needs a *savepoint*, a costly record of the program before the run. So a node's
+jobs get savepoints only after one of them has needed undoing, which restarts the search.
 
-* `RUNNING.job` is set while a job's function runs, and lets it sleep and connect.
-* Code runs in an empty `Context`, as in a new thread, so that it sees no caller's variables.
+`RUNNING.job` is set while a job's function runs, and lets it sleep and connect. The function runs
+in an empty `Context`, as in a new thread.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ from .time.clock import Clock
 if TYPE_CHECKING:
     from .undoing import ProgramSavepoint
 
-MAX_WORKERS = 32  # the default on the largest machine, which allows the most orders
+MAX_WORKERS = 32  # the executor's default on the largest machine, which allows the most orders
 MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits
 ATOMIC = "each executor job of {} runs in one piece, with no thread switch"
 INSTANT = "executor jobs of {} take no time, except in time.sleep"
@@ -62,23 +63,23 @@ RESULT = Future.result
 class JobLoop(Protocol):
     """A program's event loop, as its jobs see it."""
 
-    jobs: tuple[Job, ...]  # the unfinished ones of all executors, in order of submission
-    workers: tuple[PoolThread, ...]  # the threads that jobs have told apart
-    errors: list[BaseException]  # that end the program
+    jobs: tuple[Job, ...]  # the unfinished jobs of all executors, in order of submission
+    workers: tuple[PoolThread, ...]  # the simulated threads whose identity some job has used
+    errors: list[BaseException]  # the exceptions that end the program
     clock: Clock
     kernel: Kernel
     call_soon: Callable[..., asyncio.Handle]
     call_later: Callable[..., asyncio.TimerHandle]
 
-    def is_busy(self) -> bool: ...  # whether it can go on without an input
+    def is_busy(self) -> bool: ...  # whether the loop can go on without an input
 
 
 class JobOwner(Protocol):
-    _loop: JobLoop  # of the program, which each stub gets as its first argument
+    _loop: JobLoop  # the loop of the program that each stub gets as its first argument
 
 
 class ShowsContents:
-    """A stand-in that cannot be frozen, but can show whether a job has changed it."""
+    """A simulated object whose state the checker cannot copy, but can compare as bytes."""
 
     def _contents(self) -> bytes:
         raise NotImplementedError
@@ -89,7 +90,7 @@ class Unanswered(BaseException):
 
 
 class Dial(NamedTuple):
-    """A blocking `connect`, as far as it outlives the run that has called it."""
+    """The data of a blocking `connect` that is kept after the job's run has been aborted."""
 
     address: Address
     begin: Callable[[], Socket]
@@ -99,15 +100,15 @@ class Dial(NamedTuple):
 class Job(Future[Any]):
     """A call that has been submitted to an executor, and its future."""
 
-    # An instance stores only what differs from these.
-    is_lookup = False  # of a name; it touches nothing, so it needs no assumption
-    is_held = False  # it is running now, or sleeps
+    # These are defaults. An instance stores an attribute only if its value differs.
+    is_lookup = False  # a name lookup changes nothing, so the verdict needs no assumption
+    is_held = False  # whether the job is running or sleeping
     dial: Socket | None = None  # stands in for the job's own socket until the job runs again
-    answers: tuple[Socket | int, ...] = ()  # of the dials before that: a stand-in, or an error code
-    addresses: tuple[Address, ...] = ()  # of all its dials
-    is_undone = False  # whether some run has been
-    may_time_out = False  # whether it may run again, and fail, before that dial is answered
-    timer: asyncio.TimerHandle | None = None  # that allows this
+    answers: tuple[Socket | int, ...] = ()  # for each earlier dial, its socket or an error code
+    addresses: tuple[Address, ...] = ()  # the destinations of all the job's dials
+    is_undone = False  # whether some run of the job has been undone
+    may_time_out = False  # whether the job may run again, and fail, before `dial` is answered
+    timer: asyncio.TimerHandle | None = None  # sets `may_time_out` when it fires
     worker: PoolThread | None = None  # chosen only once the job could tell threads apart
 
     def __init__(self, loop: JobLoop, executor: Any, call: Callable[[], object]) -> None:
@@ -122,7 +123,7 @@ class Job(Future[Any]):
 
     @property
     def pool(self) -> object:
-        """Each job for the default pool gets a new `Workers`, but all mean the same threads."""
+        """The job's executor, or the class `Workers`, whose instances all mean the default pool."""
         return Workers if type(self.executor) is Workers else self.executor
 
     def initializer(self) -> Callable[[], object] | None:
@@ -149,10 +150,10 @@ class Job(Future[Any]):
 
     @override
     def cancel(self) -> bool:
-        """A thread may have taken the job already, and then nothing stops it.
+        """Cancel the job, unless a thread has already begun it.
 
-        So if it has a worker, the search tries both cases. `Future.cancel` fails for one that is
-        marked as running, which therefore stays in the queue.
+        If the job has a worker, the search tries both cases. `Future.cancel` fails for a job that
+        is marked as running, so that job stays in the queue.
         """
         may_have_begun = RUNNING.effects is not None and not self.is_lookup and self.has_worker()
         if may_have_begun and not self.running() and may_happen("job has begun", "job not begun"):
@@ -162,16 +163,20 @@ class Job(Future[Any]):
         return super().cancel()
 
     def leave_queue(self) -> None:
-        """Leave the loop's jobs. The last one deletes the attribute, so the state is as before."""
+        """Remove this job from `loop.jobs`.
+
+        An empty `jobs` attribute is deleted, so that the state equals the state before any job.
+        """
         if others := tuple(job for job in self.loop.jobs if job is not self):
             self.loop.jobs = others
         else:
             vars(self.loop).pop("jobs", None)
 
     def run(self, may_sleep: bool = True) -> None:
-        """Run the function. Settle the future now, after its sleeps, or not yet if it dials.
+        """Run the job's function, and give the future its outcome unless the job stops at a dial.
 
-        Without `may_sleep`, the caller is blocking the loop, so no timer could end the sleep.
+        If the job has slept, a timer delays the outcome. Pass `may_sleep=False` if the caller is
+        blocking the loop, since no timer could then fire.
         """
         if not self.running():
             self.set_running_or_notify_cancel()
@@ -188,7 +193,7 @@ class Job(Future[Any]):
             self.prepare_next_run(run, savepoint)
             del self.is_held
             return
-        del savepoint  # it keeps alive what the job has dropped
+        del savepoint  # the savepoint would keep alive the objects that the job has dropped
         if self.is_undone and run.dials < len(self.addresses):
             reason = "then no longer dials; make that decision outside the job"
             handler_effects("job").refuse(self.refusal(reason))
@@ -213,8 +218,9 @@ class Job(Future[Any]):
         clock = self.loop.clock
         if not timeout or clock.is_patient or clock.is_timed:  # the job waits for the answer
             return
-        # On a common clock, a timeout takes its time, so the natural run has none. Other clocks
-        # let any timer overtake a message anyway, as it also did in traces of release 0.5.
+        # If all programs share one clock, a timer models the timeout, so a run without delays has
+        # no timeout. Other clocks let any timer overtake a message anyway, as do traces of release
+        # 0.5, so there the dial may time out at once.
         if clock.precision.runs_overdue_timers:
             self.timer = self.loop.call_later(timeout, self.time_out, context=Context())
         else:
@@ -224,7 +230,7 @@ class Job(Future[Any]):
         self.may_time_out = True
 
     def end_dial(self) -> None:
-        """Add the outcome of the last dial to the answers, unless it is there."""
+        """Move the outcome of the open dial, if any, to `answers`, and cancel its timeout."""
         if self.dial is not None:
             self.answers += (self.dial.end_dial(),)
         if self.timer is not None:
@@ -233,7 +239,11 @@ class Job(Future[Any]):
             vars(self).pop(name, None)
 
     def savepoint(self) -> ProgramSavepoint | None:
-        """Save the program, unless the search can still restart when a job must be undone."""
+        """Return a savepoint of the program, or None if no job of this node has needed undoing.
+
+        A search that cannot restart (`limits` is None) always needs the savepoint. A name lookup
+        never does.
+        """
         precision = self.loop.clock.precision
         is_needed = precision.limit((self.loop.clock.name, "undone jobs"))
         if self.is_lookup or not (is_needed or precision.limits is None):
@@ -244,8 +254,11 @@ class Job(Future[Any]):
         return effects.unguarded(ProgramSavepoint, effects)
 
     def prepare_next_run(self, run: JobRun, savepoint: ProgramSavepoint | None) -> None:
-        """Leave the program so that the part before the dial, which has just run, counts once."""
-        # A crash may come within the real run, but not within one that is only a test.
+        """Make sure that the job's work before its dial takes effect only once.
+
+        If repeating that work is not harmless, undo it, or ask for a new search with savepoints.
+        """
+        # The search may crash the program within the real run, but not within these trial runs.
         with nullcontext() if savepoint is None else watched_by(None):
             # Unwinding has closed the connections of the run, which only undoing brings back.
             if not run.has_connection and self.is_repeatable():
@@ -256,12 +269,15 @@ class Job(Future[Any]):
                 self.undo(run, savepoint)
 
     def is_repeatable(self) -> bool:
-        """Return whether one more run up to the dial changes nothing and makes no note."""
+        """Run the job again up to its dial, and return whether that has changed nothing.
+
+        A new note or message counts as a change.
+        """
         before = program_state()
         return JobRun(self, is_rehearsal=True).attempt() is None and program_state() == before
 
     def undo(self, run: JobRun, savepoint: ProgramSavepoint) -> None:
-        """Take back a run, except its dial. Refuse the job if each run leaves something behind."""
+        """Undo a run, but keep its dial. Refuse the job if its changes cannot all be undone."""
         self.assume(UNDONE)
         unguarded = handler_effects("job").unguarded
         unguarded(savepoint.roll_back)
@@ -286,7 +302,7 @@ class Job(Future[Any]):
         """Give the future its outcome, and forget how it came about, so that states merge."""
         self.leave_queue()
         self.end_dial()
-        for dial in self.stand_ins():  # the job has taken another way this time
+        for dial in self.stand_ins():  # the final run has not used these connections
             dial.close()
         for name in ("call", "is_held", "answers", "addresses", "is_undone", "worker"):
             vars(self).pop(name, None)
@@ -301,7 +317,7 @@ class JobRun:
         self.loop: Any = job.loop  # asyncio takes only its own class of loops
         # A rehearsal only tests that the job can be repeated, so its dial stays unanswered.
         self.is_rehearsal = is_rehearsal
-        self.dials = 0  # so far, which matches each with its answer from an earlier run
+        self.dials = 0  # the number of dials so far; an index into `job.answers`
         self.has_connection = False
         self.unanswered: Dial | None = None
         self.sleeps = 0
@@ -310,7 +326,7 @@ class JobRun:
         self.is_in_thread_of: dict[object, bool] = {}
 
     def attempt(self) -> Callable[[], None] | None:
-        """Return what settles the job's future, or None if it must wait for a dial."""
+        """Run the job. Return a callback that completes its future, or None if a dial must wait."""
         job = self.job
         sockets = job.loop.kernel.sockets
         earlier = [*sockets.values()]
@@ -355,10 +371,11 @@ class JobRun:
             refuse("time.sleep", JOB_WAITS)
 
     def connect(self, sock: Socket, address: Address) -> None:
-        """Do a blocking connect to another node. Earlier runs have left their answers.
+        """Simulate a blocking `connect` to another node.
 
-        A dial that has been answered before ends alike, at once. A new one is begun on a separate
-        socket, which survives the unwinding. In a later run, `sock` takes over its outcome.
+        If an earlier run has made this dial, raise its error, or let `sock` take over its
+        connection. Otherwise begin the dial on a separate socket, and abort this run with
+        `Unanswered`.
         """
         job = self.job
         position = self.dials
@@ -376,15 +393,15 @@ class JobRun:
         if isinstance(answer := job.answers[position], int):
             raise dial_error(answer)
         sock.take_over(answer)
-        # The stand-in is spent, so `finish` must not close it.
+        # `sock` now has the connection, so `finish` must not close the dial's own socket.
         job.answers = (*job.answers[:position], 0, *job.answers[position + 1 :])
         self.has_connection = True
 
     def wait_for(self, future: Future[Any]) -> None:
-        """Let the loop run while the job waits for it, as long as it needs no input.
+        """Iterate the event loop until `future` is done, or the loop needs an input.
 
-        An example is `run_coroutine_threadsafe(...).result()`. Meanwhile the code runs as in the
-        loop's thread, where it may not block.
+        A job waits like this in `run_coroutine_threadsafe(...).result()`. The loop's callbacks run
+        as if in the loop's thread, so they may not block.
         """
         loop = self.loop
         RUNNING.job = None
@@ -400,7 +417,7 @@ class JobRun:
 
 
 def program_state() -> object:
-    """Return a comparable copy of the whole running program, and the number of its notes."""
+    """Return a comparable copy of the running program, with the number of its sends and notes."""
     effects: Any = CURRENT.value
 
     def state() -> object:
@@ -418,7 +435,7 @@ def program_state() -> object:
 
 
 def dial_error(code: int) -> OSError:
-    """Return what a blocking `connect` raises. One that is still unanswered has timed out."""
+    """Return the exception for a dial's error code. An unanswered dial has timed out."""
     return TimeoutError("timed out") if code == errno.EINPROGRESS else failure(code)
 
 
@@ -432,13 +449,12 @@ def job_name(call: Any) -> str:
 
 
 def set_job_timers(node: Node, effects: Effects, jobs: tuple[Job, ...]) -> None:
-    """Give each job that may run a timer, named after its position.
+    """Set a node timer for each job that is ready to run, and cancel the other job timers.
 
-    A job only moves forward in the list, so in the end it keeps one timer, which fairness fires.
-
-    A timer is how a node offers the search a step that needs no message. `effects.timers` has those
-    that are set; to set one again would restart it. The methods are those of `Node`, because a
-    program's own raise an error.
+    A timer lets the search take a step that needs no message. Its name has the job's position in
+    `jobs`. A job only moves forward, so its timer eventually stays the same, and a fair execution
+    fires it. A timer in `effects.timers` is not set again, which would restart it. `Node`'s methods
+    are called because a program's overrides raise an error.
     """
     wanted = [f"{JOB}{position}>" for position, job in enumerate(jobs) if job.is_ready()]
     for name in [*effects.timers]:
@@ -491,7 +507,7 @@ def shutdown(
     """Stand for `ThreadPoolExecutor.shutdown`. To wait means to run the remaining jobs now."""
     executor._shutdown = True
     if cancel_futures:
-        for job in reversed(node._loop.jobs):  # else each would get the worker of the one before
+        for job in reversed(node._loop.jobs):  # else each cancellation frees a worker for the next
             if job.executor is executor:
                 job.cancel()
     if wait:
@@ -499,7 +515,7 @@ def shutdown(
 
 
 def result(node: JobOwner, future: Future[Any], timeout: float | None = None) -> Any:
-    """Stand for `Future.result`. No other thread exists, so first run what it waits for."""
+    """Stand for `Future.result`. No other thread exists, so first run the awaited job or loop."""
     if not future.done() and timeout is None and isinstance(future, Job):
         block(node._loop, lambda job: job is future, "Future.result")
     elif not future.done() and RUNNING.job is not None:
@@ -508,10 +524,10 @@ def result(node: JobOwner, future: Future[Any], timeout: float | None = None) ->
 
 
 def block(loop: JobLoop, is_awaited: Callable[[Job], bool], call: str) -> None:
-    """Run jobs, in any order, while the caller blocks its thread until some have finished.
+    """Run ready jobs, in every order, until no job for which `is_awaited` is true remains.
 
-    The answer to a dial or the end of a sleep would need a later step. If only such jobs are left,
-    the blocking function, which `call` names, is refused.
+    This simulates the blocking function that `call` names. The call is refused if all remaining
+    jobs wait for a dial or a sleep, since those end only in a later step.
     """
     while any(map(is_awaited, loop.jobs)):
         if not (ready := [job for job in loop.jobs if job.is_ready() and job.dial is None]):
@@ -520,7 +536,7 @@ def block(loop: JobLoop, is_awaited: Callable[[Job], bool], call: str) -> None:
 
 
 class Workers:
-    """Stands for a pool that the program has no hold of: asyncio's default one, or anyio's."""
+    """Replaces a thread pool that the program did not create: asyncio's default one, or anyio's."""
 
     _max_workers = float("inf")
     _shutdown = False
@@ -533,10 +549,10 @@ class Workers:
 async def run_in_anyio_worker(
     node: JobOwner, function: Any, arguments: Any, *rest: Any, limiter: Any = None, **options: Any
 ) -> Any:
-    """Keep anyio's rules for limiters and cancellation, without its pool of idle threads.
+    """Run the function of `anyio.to_thread.run_sync` as a job, without anyio's pool of threads.
 
-    This serves `anyio.to_thread.run_sync`. The caller is shielded from cancellation until the job
-    ends, unless it has asked to abandon the job in that case.
+    anyio's rules for limiters and cancellation are kept. The caller is shielded from cancellation
+    until the job ends, unless it has asked to abandon the job in that case.
     """
     anyio = import_module("anyio")
     is_abandoned = any((*rest[:1], *options.values()))  # the option's name differs by release

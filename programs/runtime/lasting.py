@@ -1,7 +1,8 @@
-"""Sockets and disks report each effect that would outlast a crash.
+"""Let the checker see each effect of a program that would survive a crash, such as a disk write.
 
-A step's *watcher* gets these reports. It either picks a moment before or after one at which to
-crash the program, or warns that no crash between a send and a later save was tried.
+Simulated sockets and disks wrap each such effect in `lasting`, which tells the *watcher* of the
+running step. The watcher may crash the program just before or after the effect. Or it warns that no
+crash between a send and a later write was tried.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ class EffectWatcher(Protocol):
     def around(self, effect: Effect) -> AbstractContextManager[None]: ...
 
 
-WATCHER = PerThread[EffectWatcher]()  # of the running step, if its program may crash
+WATCHER = PerThread[EffectWatcher]()  # the running step's watcher, if its program may crash
 
 
 def lasting(effect: Effect) -> AbstractContextManager[None]:
-    """Enclose one effect. No crash falls inside, so nested ones happen together or not at all."""
+    """Return a context manager for one effect. No crash happens inside, even if effects nest."""
     watcher = WATCHER.value
     return UNWATCHED if watcher is None else watcher.around(effect)
 

@@ -1,11 +1,11 @@
-"""Notice an exception that a framework catches, logs, and survives.
+"""Warn of exceptions that a checked program, or its framework, catches and only logs.
 
-A handler that always raises `KeyError` ends no task under uvicorn, which answers 500. Nothing then
-happens that a property could object to. All that frameworks have in common is that they report the
-exception, so that is where it is noticed, whether or not the report would be shown.
+If a request handler always raises `KeyError`, uvicorn logs the error and answers 500. No task
+fails, so the check could pass. All frameworks report such exceptions, so this module intercepts
+`logging` and `traceback`, even if the report would not be shown.
 
-The execution goes on, as it really does, and the verdict gets a warning. A model with FATAL_LOGS
-fails at that step instead, which serves to find the warning's trace.
+The execution goes on, and the verdict gets a warning. To find a trace for that warning, the checker
+sets `FATAL_LOGS`, which makes the step fail instead.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ PRINT_EXCEPTION = traceback.print_exception
 REPORTERS = ("logging", "traceback", "structlog")
 NETWORK_ERRORS = (ConnectionError, TimeoutError, EOFError, socket.gaierror, ssl.SSLError)
 NETWORK_CODES = (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.ENETDOWN, errno.ENOTCONN)
-# The errors of libraries seldom derive from those, as httpx's `TransportError` shows.
+# A library's network errors, such as httpx's `TransportError`, seldom derive from `NETWORK_ERRORS`.
+# So class names are matched too.
 NETWORK_NAMES = re.compile(r"Connect(ion|Error)|Disconnect|Timeout|TransportError|ClientPayload")
 # The user's own code may log any exception on purpose, but hardly one of these.
 MISTAKES = (ArithmeticError, AssertionError, AttributeError, LookupError, NameError, TypeError)
@@ -41,7 +42,10 @@ EXEMPT = "{} may log a connection error or timeout, and go on"
 
 
 def is_enabled_for(program: Any, logger: logging.Logger, level: int) -> bool:
-    """Every method that logs asks this first, with its `exc_info` among its `kwargs`."""
+    """Stand for `Logger.isEnabledFor`, and note the exception if an error is being logged.
+
+    Every logging method calls this first, and has `exc_info` in its `kwargs`.
+    """
     if level >= logging.ERROR:
         method = sys._getframe(2)  # behind the stub's dispatcher
         if module_of(method) == "logging":
@@ -63,7 +67,10 @@ LOG_STUBS: dict[str, Callable[..., Any]] = {
 
 
 def note_report(program: Any, given: object, reporter: FrameType) -> None:
-    """Judge the exception that is `given` to a report, or else the one that is being handled."""
+    """Pass a logged exception to `note_crash`, unless it seems to be caught on purpose.
+
+    The exception is `given`, or else the one that is being handled.
+    """
     error = given if isinstance(given, BaseException) else sys.exception()
     if error is None or error.__traceback__ is None:
         return
@@ -72,7 +79,7 @@ def note_report(program: Any, given: object, reporter: FrameType) -> None:
     catcher = reporter if error is given else error.__traceback__.tb_frame
     if origin_of(catcher.f_globals) is Origin.LIBRARY:
         crashes = [] if is_librarys_own(error) else [*leaves(error)]
-    elif is_users(catcher) and "Exception" in catcher.f_code.co_names:  # it catches them all
+    elif is_users(catcher) and "Exception" in catcher.f_code.co_names:  # a catch-all handler
         crashes = [each for each in leaves(error) if isinstance(each, MISTAKES)]
     else:
         return
@@ -88,12 +95,12 @@ def note_crash(program: Any, error: Exception, reporter: FrameType) -> None:
         precision.assume(program.name, f"{{}} may log {kind}, and go on (expected_exceptions)")
     elif is_of_network(error):
         precision.assume(program.name, EXEMPT)
-    elif names_stand_in(error):  # the checker's own doing
+    elif names_stand_in(error):  # caused by our substitute for a clock's float
         loop.clock.readings.need_plainer()
     elif FATAL_LOGS in (precision.limits or ()):
         vars(error)["is_logged"] = True
         loop.errors.append(error)
-    elif not precision.needed:  # or else the step is going to be repeated
+    elif not precision.needed:  # a step that needs a new build of the model is run again
         place = origin_line(error)
         is_library = origin_of(reporter.f_globals) is Origin.LIBRARY
         who = top_level(module_of(reporter)) if is_library else reporter.f_code.co_name
@@ -116,10 +123,11 @@ def leaves(error: BaseException) -> Iterator[Exception]:
 
 
 def is_librarys_own(error: BaseException) -> bool:
-    """Return whether one function of a library has both raised and caught this, and its cause.
+    """Return whether one library function has both raised and caught `error` and its cause.
 
-    That is how aiomqtt notices a late SUBACK. But a handler with the wrong parameters or result
-    also raises in the function that calls it, and a group holds the errors of other tasks.
+    That is normal control flow: aiomqtt notices a late SUBACK so. `TypeError` and `AttributeError`
+    never count, since a user's handler with the wrong parameters or result raises them in the
+    calling function. Nor does a group, which holds the errors of other tasks.
     """
     if isinstance(error, TypeError | AttributeError | BaseExceptionGroup):
         return False
@@ -133,10 +141,10 @@ def is_expected(error: Exception, expected: Any) -> bool:
 
 
 def is_of_network(error: BaseException | None) -> bool:
-    """Return whether this is a connection error or a timeout, or only wraps one.
+    """Return whether `error` is a connection error or a timeout, or only wraps one.
 
-    A `KeyError` in the code that handles a timeout is a bug of its own. But libraries also wrap an
-    error in their own class without `from`.
+    Libraries often wrap an error without `from`, so `__context__` is followed too. It is not
+    followed from a built-in exception: a `KeyError` while handling a timeout is a bug of its own.
     """
     seen: set[int] = set()
     while error is not None and id(error) not in seen:
@@ -154,7 +162,7 @@ def is_of_network(error: BaseException | None) -> bool:
 
 
 def origin_line(error: Exception) -> str:
-    """Return the innermost line of the user's that an exception has passed, or of a library."""
+    """Return the innermost line of user code in an exception's traceback, or else of a library."""
     passed = [*traceback.walk_tb(error.__traceback__)]
     own = [each for each in passed if is_users(each[0])]
     shown = own or [each for each in passed if is_program_code(each[0])] or passed

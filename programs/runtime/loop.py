@@ -1,12 +1,15 @@
-"""asyncio's own selector loop, on virtual sockets and a virtual clock, one iteration at a time.
+"""The event loop on which the checker runs an asyncio program, one iteration at a time.
 
-All that a program and its loop refer to after a step is its state. The search makes many copies of
-a program by repeating its inputs, so nothing may depend on addresses or process-wide counters.
+It is asyncio's own selector loop, with simulated sockets (`kernel`, which is also the selector) and
+simulated timers (`clock`). A *step* of the search gives the program one input, such as data or a
+timer, and iterates the loop. A *job* is a call submitted to an executor, which runs in a later step
+instead of a thread.
 
-* The `kernel` holds the program's sockets, and is the loop's selector. The `clock` holds its
-  timers.
-* `COPIES.hold(program)` returns what is kept alive with a copy without being part of its state.
-* asyncio's base class has `_ready`, the queue of callbacks, and `_stopping`, which `stop()` sets.
+A program's state is everything that the program and its loop refer to after a step. The search
+copies a program by repeating its inputs, so nothing may depend on addresses or process-wide
+counters. `COPIES.hold(program)` keeps objects alive with a copy, but outside its state.
+
+`_ready`, the queue of callbacks, and `_stopping`, which `stop()` sets, are inherited from asyncio.
 """
 
 from __future__ import annotations
@@ -67,29 +70,29 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     the program retrieves their exception.
     """
 
-    # An instance has these only once it needs them, which keeps most states small.
+    # These are defaults. An instance stores a value only when needed, which keeps states small.
     draws = 0  # counts random identifiers, so that each differs from those before
-    generator: Any = None  # the global one of `random`, once that has a seed
+    generator: Any = None  # the global generator of `random`, once it is seeded
     disk: Any = None  # the program's own files
-    jobs: tuple[Job, ...] = ()  # those that have not finished, in order of submission
-    workers: tuple[PoolThread, ...] = ()  # the threads that jobs have told apart
+    jobs: tuple[Job, ...] = ()  # the unfinished executor jobs, in order of submission
+    workers: tuple[PoolThread, ...] = ()  # the simulated threads whose identity some job has used
     named_tasks = 0  # the last number in a name such as "Task-3" that the user's code has read
     # Set while the program's start is paused, so that an input can arrive in the middle of it.
     start_up: Literal["first pause", "later pause"] | None = None
     exits_with_main: bool | None = None  # whether the process ends when `main` returns
-    stage = 0  # of the shutdown: 0 before it, and ENDED once the process is gone
+    stage = 0  # the stage of the shutdown: 0 before it, and ENDED once the process is gone
     _stopping: bool
-    generators: tuple[weakref.ref[Any], ...] = ()  # the asynchronous ones, if it exits with `main`
+    generators: tuple[weakref.ref[Any], ...] = ()  # async generators, kept if `exits_with_main`
 
-    globals: Mapping[str, Any] = {}  # those whose values differ from those after the import
+    globals: Mapping[str, Any] = {}  # the global variables that have changed since the import
 
     def __init__(self, kernel: Kernel, clock: Clock) -> None:
         self.kernel = kernel
         self.clock = clock
         self.errors: list[BaseException] = []
         self.failed: list[asyncio.Task[Any]] = []
-        self.main: asyncio.Task[Any] | None = None  # until it ends
-        self.context = Context()  # of `__init__` and `main`, apart from the checker's caller
+        self.main: asyncio.Task[Any] | None = None  # the task of `main`, until it ends
+        self.context = Context()  # the context variables of the program's `__init__` and `main`
         self.finalizers: dict[object, object] = {}  # the registry of `weakref.finalize`
         super().__init__(self.kernel)
         self._transports = Forgetful()
@@ -131,7 +134,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         sys.set_asyncgen_hooks(on_first_use, self._asyncgen_finalizer_hook)
         try:
             asyncio._set_running_loop(self)
-            # A step that is run again, to restore a program, has been watched before.
+            # A step that is only repeated to restore a program was watched when it first ran.
             is_new = effects.definition.guards.is_hooked
             with (
                 refusing(effects),
@@ -139,8 +142,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 watching_decisions(self.clock.precision) if is_new else nullcontext(),
                 Watchable() if is_new else nullcontext(),
             ):
-                # The program may still hold a stand-in for a float from an earlier step. So watch
-                # at once for code that could tell the difference, as with `type(t)`.
+                # From an earlier step, the program may still hold a clock reading that only
+                # imitates a float. So watch at once for code that could notice, such as `type(t)`.
                 if self.clock.readings.is_exposed:
                     self.clock.readings.expose()
                 yield
@@ -156,7 +159,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     # ---- time ------------------------------------------------------------------------------------
 
     def time(self) -> Any:
-        """Read the virtual clock, which watches the result unless the caller is asyncio itself."""
+        """Return the virtual time. Uses of the result are tracked, unless asyncio is the caller."""
         return self.clock.readings.read_for(sys._getframe(1))
 
     def call_at(
@@ -181,10 +184,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         *args: Any,
         context: Context | None = None,
     ) -> Any:
-        """Skip the arithmetic of readings, which would take longer than the rest of a step.
+        """Schedule a callback after `delay`, faster than the inherited method would.
 
-        The inherited method computes `time() + delay`, on an object that tracks each use. For an
-        ordinary delay, `reading_after` gives that sum directly, with the deadline in nanoseconds.
+        That method computes `time() + delay` on an object that tracks each use, which takes longer
+        than the rest of a step. For an ordinary delay, `reading_after` returns the sum directly,
+        with the deadline in nanoseconds.
         """
         if (later := self.clock.readings.reading_after(delay)) is None:
             return super().call_later(delay, callback, *args, context=context)
@@ -218,7 +222,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         self._ready.extend(self.clock.begin_iteration())
         for _ in range(len(self._ready)):
             if not (handle := self._ready.popleft()).cancelled():
-                # A task that was made with `asyncio.Task(...)` first shows here.
+                # A task made with `asyncio.Task(...)` bypasses `create_task`, so watch it here.
                 owner = getattr(handle._callback, "__self__", None)
                 if isinstance(owner, asyncio.Task) and not owner.done():
                     self.watch(owner)  # so that its exception will be noticed
@@ -231,20 +235,20 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                     self.stop()
                     break
         self.inspect_finished_tasks()
-        if self.generators:  # finished ones need no closing, and would tell states apart
+        if self.generators:  # finished generators need no closing, and would tell states apart
             self.generators = tuple(filter(is_unfinished, self.generators))
         # After `stop()`, `asyncio.run` shuts down in stages: it cancels the tasks, closes the
         # generators, waits for the jobs, and exits. `wind_down` begins the next stage, which calls
         # `stop()` when it is done. So the flag is cleared for that call.
         if self._stopping:
             self._stopping = False
-            # Its callbacks copy the current context, which would otherwise be the checker's.
+            # New callbacks copy the current context, which would otherwise be the checker's.
             Context().run(wind_down, self)
 
     # ---- the end ---------------------------------------------------------------------------------
 
     def start(self, main: Coroutine[Any, Any, Any]) -> None:
-        """Schedule `main`. If the process ends with it, its end begins the shutdown."""
+        """Schedule `main`. With `exits_with_main`, the shutdown begins when `main` ends."""
         self.main = self.create_task(main)
         if self.exits_with_main:
             self.main.add_done_callback(self.stop_after)
@@ -261,7 +265,10 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         self.generators += (weakref.ref(generator),)
 
     def exit(self) -> None:
-        """Do what the system does when a process ends. The kernel goes on to refuse dials."""
+        """End the process: close its sockets and files, and drop its timers, tasks and jobs.
+
+        The simulated kernel stays, to refuse later connections.
+        """
         for sock in [*self.kernel.sockets.values()]:
             sock.close()
         self.kernel._fd_to_key.clear()  # the selector's table of watched sockets
@@ -312,7 +319,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     @contextmanager
     def holding(self, tasks: list[asyncio.Task[Any]]) -> Iterator[None]:
-        """Make tasks that nothing else refers to part of the state, while that is being read."""
+        """Attach `tasks` to the loop during the block, so that they count as part of the state."""
         self.parked = tasks  # never read by name: the checker visits all attributes
         try:
             yield
@@ -320,9 +327,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
             del self.parked
 
     def inspect_finished_tasks(self) -> None:
-        """Sort the exceptions of finished tasks into fatal `errors`, and those that may be awaited.
+        """Record the exceptions of the tasks that have finished.
 
-        This polls, because a done callback would add an iteration that real asyncio does not make.
+        A fatal exception goes to `errors`. If the program may still retrieve the exception, the
+        task goes to `failed`. This polls, because a done callback would add an iteration that real
+        asyncio does not make.
         """
         tasks = self.unfinished_tasks()
         for task in [*filter(is_done, tasks.values())]:
@@ -344,7 +353,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
             self.failed = [task for task in self.failed if task._log_traceback]
 
     def report_lost_tasks(self, program: object) -> None:
-        """Count the exception of a task that the program can no longer reach, and so retrieve."""
+        """Add a failed task's exception to `errors` if the program can no longer reach the task."""
         failed = self.failed
         self.failed = []  # or else the program would reach each task through this list
         for task in failed:
@@ -354,11 +363,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 self.errors.append(task._exception)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Make an exception that asyncio would only log a failure, then call any own handler.
+        """Fail the check for an exception that asyncio would only log.
 
-        Excused is a connection's handler that has raised because its client hung up.
+        The exception is ignored if a connection's handler has raised it because the client hung up.
+        Any exception handler that the program has set is called too.
         """
-        # The finalizer of a future reports with that key. Only the exceptions of tasks count.
+        # A future's finalizer reports under the key "future". Such a report counts only for a task.
         is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
         if asyncio._get_running_loop() is not self:  # a finalizer, outside this copy's steps
             return
@@ -375,12 +385,12 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
         """Submit a job: a call that the search runs in a later step, in place of a thread."""
         if executor is None:
-            self._check_default_executor()  # raises once that has been shut down
+            self._check_default_executor()  # raises if the default executor has been shut down
         # `Workers` replaces the default pool of threads, and lets any number of jobs begin.
         return super().run_in_executor(executor or self._default_executor or Workers(), func, *args)
 
     async def shutdown_default_executor(self, timeout: float | None = None) -> None:
-        """Reject new jobs and await the others. The inherited method would start a real thread."""
+        """Reject new jobs and await the pending jobs, without the real thread that asyncio uses."""
         self._executor_shutdown_called = True
         while jobs := [job for job in self.jobs if self.is_default(job.executor)]:
             await asyncio.wait([asyncio.wrap_future(jobs[0])])
@@ -389,9 +399,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         return executor is self._default_executor or isinstance(executor, Workers)
 
     async def getaddrinfo(self, host: Any, port: Any, **options: int) -> Any:
-        """Resolve a name among the nodes. The search tries both at once and in a later step."""
+        """Resolve a host name to a node. The search tries an immediate and a delayed answer."""
         lookup = partial(self.kernel.resolver.getaddrinfo, host, port, **options)
-        # asyncio's own callers go on to wait anyway, mostly for a dial that may take any time.
+        # Answer asyncio's own calls at once: they go on to wait anyway, mostly for a connection.
         if sys._getframe(1).f_code.co_name == "_ensure_resolved" or not is_slow_lookup():
             return lookup()
         return await self.look_up(lookup)
@@ -414,5 +424,8 @@ def is_unfinished(reference: weakref.ref[Any]) -> bool:
 
 
 def is_slow_lookup() -> bool:
-    """Have the search try both answers. In traces of release 0.3, each name resolves at once."""
+    """Return whether a name lookup finishes only in a later step. The search tries both cases.
+
+    In traces of release 0.3, each name resolves at once.
+    """
     return may_happen("name resolves later", "name resolves at once")

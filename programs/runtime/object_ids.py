@@ -1,8 +1,9 @@
-"""What a program gets from `id`: an address, which differs from copy to copy.
+"""Make `id()` repeatable for a checked program that stores or sends its results.
 
-That is harmless until the program keeps or sends it. Then a step is not repeatable, and the search
-starts again with numbers in place of addresses. They are not used from the start, since they are
-part of the state, and keep alive an object without weak references.
+`id` returns an address, which differs each time that the checker runs a step again. If that makes a
+step unrepeatable, the search restarts with an `id` that numbers the objects instead. Numbers are
+not the default, since they add to the state, and keep alive any object that does not support weak
+references.
 """
 
 from __future__ import annotations
@@ -24,13 +25,14 @@ from .environment import process_id
 ID_STUB = "builtins.id"
 REAL_ID = id
 NUMBERS_PER_NODE = 2**20
-ALIGNMENT = 16  # of addresses
+ALIGNMENT = 16  # real addresses are multiples of this
 ONE_NUMBERING = "only one numbering of objects by id() is tried in {}"
 
 
 def is_program_call(frame: FrameType) -> bool:
     """Return whether `id` is called by the user's code or a library's, not by Python's own."""
-    # A sealed package keeps addresses in its globals, which all copies share.
+    # A sealed package, whose state the checker ignores, gets real addresses: it keeps them in its
+    # globals, which all copies of a program share.
     effects: Any = CURRENT.value
     if effects is not None and is_sealed(
         frame.f_globals.get("__name__"), effects.references.sealed
@@ -41,7 +43,7 @@ def is_program_call(frame: FrameType) -> bool:
 
 
 def stable_id(program: Any, value: object) -> int:
-    """The stub for `id`, which gives a program numbers from its first step."""
+    """Return a repeatable number in place of `id(value)`. This stub applies from the first step."""
     is_own = is_program_call(sys._getframe(2))  # behind the stub's dispatcher
     return number_of(program, value) if is_own else REAL_ID(value)
 
@@ -91,7 +93,7 @@ def number_in(numbered: list[Any], value: object) -> int:
             return number
     try:
         entry = weakref.ref(value)
-    except TypeError:  # nothing would tell when it is freed, so it is kept
+    except TypeError:  # without a weak reference, keep the object so that its number stays unique
         entry = (value,)
     numbered[free : free + 1] = [entry]
     return free

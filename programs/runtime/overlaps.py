@@ -1,9 +1,12 @@
-"""Where a busy loop may pause, so that the next input *overlaps* its work.
+"""Decide where a program's event loop may pause in mid-work, so that another input can arrive.
 
-Most steps may pause before any iteration. The first step is special, because the network has an
-initial state for each combination of its programs' outcomes. So that step may pause at only one
-point, the earliest at which an input could come. If it resumes with no input, it gets its overlap
-back and may pause at any later point. `Loop.start_up` tells these pauses from those of other steps.
+Normally a step gives a program one input, such as data or a timer, and runs its loop until idle. An
+input that reaches a paused, busy loop is an *overlap*. Each program has a budget of overlaps.
+
+Most steps may pause before any iteration. A program's first step may pause only at the earliest
+point at which an input could come, because each such pause multiplies the network's initial states.
+If the program resumes with no input, the overlap is refunded, and it may pause at any later point.
+`Loop.start_up` marks these pauses.
 
 The kernel's `resolver.addresses` has all programs, and `_fd_to_key` the sockets that the loop
 watches.
@@ -21,7 +24,9 @@ from .loop import Loop
 from .sockets.kernel import Kernel
 
 BUDGET_SPENT = "no more inputs reach the busy loop of {} than overlaps allows"
-MAX_PAUSED_STARTS = 8  # programs, each of which may double the initial states
+MAX_PAUSED_STARTS = (
+    8  # how many programs may pause at their start; each may double the initial states
+)
 
 
 class Pauses:
@@ -32,14 +37,14 @@ class Pauses:
         self.effects = effects
         self.budget = budget
         self.is_first_step = effects.event == "start"
-        # Remove the mark, so that it stays in the state only if this step pauses again.
+        # Remove `start_up`, so that it stays in the state only if this step pauses again.
         self.earlier_pause = loop.__dict__.pop("start_up", None)
         # No input has used the first step's pause, so it is refunded, and may move to a later
         # point.
         self.is_moving_pause = self.earlier_pause == "first pause" and not has_input
         if self.is_moving_pause:
             self.budget += 1
-        self.may_pause = has_input  # otherwise the previous step has offered the same points
+        self.may_pause = has_input  # with no input, the previous step has offered this pause
         self.serving: set[int] = set()  # the descriptors that the loop watched an iteration ago
 
     def choose(self) -> bool:
@@ -61,19 +66,20 @@ class Pauses:
         return True
 
     def is_at_pause_point(self) -> bool:
-        """Return whether the loop may pause before this iteration. Call it once for each.
+        """Return whether the loop may pause before this iteration. Call this once per iteration.
 
-        A step with an input always may. The first step may only once, as soon as an input could
-        come, and only in the first `MAX_PAUSED_STARTS` programs.
+        A step with an input may always pause. The first step may pause only once, as soon as an
+        input could come, and only in the first `MAX_PAUSED_STARTS` programs.
         """
         if not self.may_pause:
-            self.may_pause = self.is_moving_pause  # once it has made progress
+            self.may_pause = self.is_moving_pause  # a refunded pause comes after one iteration
             return False
         if not self.is_first_step:
             return True
         kernel = self.loop.kernel
         if not awaits_input(self.loop, self.serving):
-            # The lag lets a call such as `start_server` return, so a plain server never pauses.
+            # `serving` lags by one iteration, so that `start_server` can return first, and a plain
+            # server never pauses.
             self.serving = {*kernel._fd_to_key}
             return False
         self.may_pause = False
@@ -84,15 +90,15 @@ class Pauses:
 
 
 def awaits_input(loop: Loop, serving: Container[int]) -> bool:
-    """Return whether a job could finish, a timer fire, or a segment arrive.
+    """Return whether an input could come: an executor job's end, a timer, or a network packet.
 
-    Of the sockets that anyone can send to, only those with a descriptor in `serving` count.
+    A listening or UDP socket counts only if its descriptor is in `serving`.
     """
     if loop.jobs or any(not timer.handle.cancelled() for timer in loop.clock.timers.pending):
         return True
     has_peers = len(loop.kernel.resolver.addresses) > 1
     for sock in loop.kernel.sockets.values():
-        # It is connected to another node, or expects a reset, a timeout or the answer to a dial.
+        # The socket is connected to another node, or awaits a reset, a timeout or a `connect`.
         if sock.connection or sock.awaits or sock.state == "connecting":
             return True
         is_public = sock.state == "listening" or sock.type == socket.SOCK_DGRAM
@@ -102,7 +108,7 @@ def awaits_input(loop: Loop, serving: Container[int]) -> bool:
 
 
 def note_spent_budget(loop: Loop) -> None:
-    """Have the verdict say so, if a loop without overlaps goes on although an input could come."""
+    """Have the verdict say that the budget of overlaps ran out, if an input could come now."""
     clock = loop.clock
     is_noted = clock.name in clock.precision.assumed.get(BUDGET_SPENT, ())
     # With the setting `tick`, a move of the clock is an input too.
@@ -111,7 +117,7 @@ def note_spent_budget(loop: Loop) -> None:
 
 
 def finds_port_closed(kernel: Kernel, segment: object) -> bool:
-    """Return whether this is a dial or a datagram for a port that nobody serves."""
+    """Return whether `segment` is a connection request or datagram for a closed port."""
     if not isinstance(segment, Segment):
         return False
     if segment.kind == "connect":

@@ -1,12 +1,12 @@
-"""What the steps of programs find out about the model in which they run.
+"""Record how much detail, mainly about time, the model of an asyncio program must keep.
 
-A clock that remembered everything would make every state new. So the first build of a model
-remembers little, and a step that turns out to depend on more records a *need*. No result of that
-build is then used: the search starts again with higher `limits`, which only ever grow.
+If a state included the exact time, no state would ever repeat. So the first *build* of a model
+keeps little detail. A step that turns out to depend on more records a *need*. The checker then
+discards the build's results, and searches a new build with higher `limits`, which only ever grow.
 
-A build's needs gather in the inherited `needed`, an immutable `Learned` that `|` merges. The
-checker looks at that after the step, since the program could catch an exception. The inherited
-`warnings` has one text of each kind, for the verdict.
+Needs collect in the inherited attribute `needed`. The checker reads it after the step; raising an
+exception would not do, since the program could catch it. The record also collects the assumptions
+and warnings for the verdict.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 class Surroundings(NamedTuple):
-    """What a kernel knows of its network."""
+    """The facts about the whole network that a program's simulated sockets need."""
 
     programs: tuple[str, ...]  # the names of the nodes that have sockets, sorted
     is_tcp: bool
@@ -44,10 +44,10 @@ class Surroundings(NamedTuple):
 
 
 class Precision(Caveats):
-    """How much of their clocks the nodes of one build remember, and what they turn out to need.
+    """The detail that one build of a model keeps, and what its steps have needed or assumed.
 
-    Without `limits`, nothing can be rebuilt, so each clock remembers everything. `reasons` has, by
-    node, the place that first needed its absolute time.
+    If `limits` is None, the model cannot be rebuilt, so each clock keeps every detail. `reasons`
+    has, by node, the source location that first needed the absolute time.
     """
 
     def __init__(
@@ -60,40 +60,43 @@ class Precision(Caveats):
         self.surroundings = surroundings
         self.limits = limits
         self.reasons = dict(reasons)
-        self.tick: int | None = None  # of a timed model, in microseconds
+        self.tick: int | None = None  # the length of a timed model's tick, in microseconds
         self.has_common_clock = COMMON_TIME in (limits or ())
         self.runs_overdue_timers = OVERDUE_TIMERS in (limits or ())
-        # For an audit: picks a reading, given a plain number and its stand-in.
+        # Set by an audit. Chooses what a clock returns: the plain number, or our object that
+        # imitates it.
         self.number: Callable[[float, float], float] | None = None
-        self.exposed: set[str] = set()  # the nodes whose own code has got a stand-in for a float
-        # No time passes between timers unless the user sets `tick`. These two serve to warn of code
-        # that could notice. Each key begins with a node.
+        self.exposed: set[str] = set()  # the nodes whose own code has got an imitation of a float
+        # No time passes between timers unless the user sets `tick`. `readings` and `comparisons`
+        # serve to warn of code that could notice that. Each key begins with a node's name.
         self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
-        # A date needs a `tick` only if both of these have been seen; see `time/decisions.py`.
+        # Dates need a `tick` only if both `first_date` and `date_decision` get set; see
+        # `time/decisions.py`.
         self.watches_dates = WATCHED_DATES in (limits or ())
         self.first_date = ""  # who has made an inexact date, and where
-        self.date_decision = ""  # the place of a decision by some date
-        self.reading_count = 0  # on a common clock, of those that could notice a delay
-        self.sealed_readings = 0  # those by sealed packages that have made a clock drift
-        self.kinds_read: dict[str, set[bool]] = {}  # by node; True stands for the wall clock
+        self.date_decision = ""  # where code has branched on some date
+        self.reading_count = 0  # readings of a shared clock that could notice a delay
+        self.sealed_readings = 0  # readings by sealed packages that have made a clock drift
+        self.kinds_read: dict[str, set[bool]] = {}  # each node's clocks; True is the wall clock
         self.clock_readers: set[str] = set()  # the nodes whose own code has read the clock
         # The warnings of exceptions that were only logged, by class and line; see `logged.py`.
         self.logged: dict[tuple[str, str], CodedWarning] = {}
-        self.endless: set[str] = set()  # the nodes whose absolute time never stops
+        self.endless: set[str] = set()  # the nodes whose states include an ever-growing time
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         # Whether each first attempt to connect was refused. If one never is, the verdict says that
         # the server is assumed to start first.
         self.first_answers: set[Any] = set()
-        # As (sender, receiver, destination): those sent to a node that has not been heard from, and
-        # those that were the first thing to arrive from their sender and found no socket.
+        # Both sets hold (sender, receiver, destination). `first_datagrams` were sent to a node that
+        # had not been heard from. `early_datagrams` were the first to arrive from their sender, and
+        # found no socket.
         self.first_datagrams: set[tuple[str, str, tuple[str, int]]] = set()
         self.early_datagrams: set[tuple[str, str, tuple[str, int]]] = set()
-        self.timer_functions: dict[str, set[str]] = {}  # by node, those that have set a timer
+        self.timer_functions: dict[str, set[str]] = {}  # by node, the functions that set timers
 
     @property
     def moves_clocks(self) -> bool:
-        """Whether a step of the model moves all clocks together, so that no timeout does."""
+        """Whether the model advances all clocks together, in a step that fires no timer."""
         return self.tick is not None or self.has_common_clock
 
     @property
@@ -109,7 +112,7 @@ class Precision(Caveats):
         return (self.limits or {}).get(key, 0)
 
     def need(self, key: SettingKey, limit: int) -> None:
-        """Ask for a build in which this (node, setting) is at least `limit`, unless it is now."""
+        """Ask for a new build if the (node, setting) `key` is now below `limit`."""
         if self.limits is not None and limit > self.limits.get(key, 0):
             needed = self.needed or NOTHING_LEARNED
             if limit > needed.runtime_settings.get(key, 0):  # a property may ask in every state

@@ -1,10 +1,11 @@
-"""Reads the state of the C objects that asyncio programs hold: tasks, futures and their helpers.
+"""Extract the state of C objects, such as tasks and futures, so that states can be compared.
 
-`ProgramRuntime` adds `READERS`, so they apply to networks with a program and to no others. None of
-these objects can be rebuilt, so a program is restored by running its inputs again.
+A *reader* returns the parts that stand for an object when the checker compares two states of a
+program. The parts must cover all that can affect the program later, and reading must change
+nothing. None of these objects can be rebuilt from its parts, so a program is restored by running
+its inputs again.
 
-What a reader returns stands for the object when two states are compared. So it must cover all that
-can affect the program later, and reading must change nothing.
+`ProgramRuntime` installs `READERS`, so they apply only to networks with a program.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from roamcheck.programs.sealing import is_opaque, opaque_layout
 from .time.clock import Clock
 from .time.stand_ins import Duration, Elapsed, Instant, Stamp
 
-# A default name has a counter of the whole process in it, and another may have an address.
+# Matches the parts of a task's name that vary between runs: a default name, or an address.
 ARBITRARY_NAME = re.compile(r"^Task-\d+$|0x[0-9a-f]{8,}|\d{12,}")
 INT_SIZE = 4
 
@@ -45,9 +46,9 @@ INT_SIZE = 4
 class Reader:
     """How to compare the instances of a class and its subclasses, which are never rebuilt.
 
-    `read` returns the parts to compare. With `is_whole`, these are all: attributes are left out.
-    With `is_value`, sharing an instance does not differ from copying it. One that leaves out what
-    could matter has an `assumption`, in which "{}" stands for the nodes.
+    `read` returns the parts to compare. With `is_whole`, the attributes are not compared as well.
+    With `is_value`, it does not matter whether an instance is shared or copied. If `read` omits
+    something that could matter, the verdict states `assumption`, with the nodes in place of "{}".
     """
 
     read: Callable[[Any], Iterable[Any]]
@@ -59,7 +60,7 @@ class Reader:
 def reader_layout(
     kind: Any, readers: Mapping[type, Reader], sealed: Collection[str] = ()
 ) -> ClassLayout:
-    """Return where instances keep their state: as the nearest base's reader says, or as usual."""
+    """Return how to read instances of `kind`, using the reader of its nearest base that has one."""
     if is_opaque(kind, sealed):
         return opaque_layout(kind)
     for base in kind.__mro__:
@@ -72,7 +73,7 @@ def layout_by(reader: Reader, kind: Any, base: type) -> ClassLayout:
     return ClassLayout(
         kind=kind,
         base=base,
-        # OPAQUE means that it can be compared, but not rebuilt.
+        # OPAQUE means that an instance can be compared, but not rebuilt.
         adapter=Adapter(OPAQUE, reader.read),
         slots={} if reader.is_whole else python_slots(kind),
         has_dict=bool(kind.__dictoffset__) and not reader.is_whole,
@@ -81,8 +82,9 @@ def layout_by(reader: Reader, kind: Any, base: type) -> ClassLayout:
 
 
 def read_future(future: Any) -> tuple[object, ...]:
-    """Return all that decides how a future goes on, without retrieving its exception."""
-    # Pending or done; whether its exception is unretrieved; whether it was just yielded to a task.
+    """Return the whole state of a future, without marking its exception as retrieved."""
+    # The flags say whether the future is done, has an unretrieved exception, and was just yielded
+    # to a task.
     flags = future._state, future._log_traceback, future._asyncio_future_blocking
     # A cancelled task keeps the error that ended it, for whoever awaits it. No attribute shows it.
     errors = []
@@ -101,7 +103,7 @@ def task_context(task: Any) -> Context | None:
 
 
 def read_task(task: Any) -> tuple[object, ...]:
-    """Return all that decides how a task goes on. Its name loses counters and addresses."""
+    """Return the whole state of a task, with counters and addresses removed from its name."""
     name = ARBITRARY_NAME.sub("", asyncio.Task.get_name(task))
     # Whether a cancellation is still to be thrown in, and how many have been requested.
     cancellation = task._must_cancel, asyncio.Task.cancelling(task)
@@ -114,7 +116,7 @@ def read_context(context: Context) -> Iterable[object]:
 
 
 def read_token(token: Token[Any]) -> Iterable[object]:
-    """Return whether it has been used, then its context, its variable and any earlier value."""
+    """Return whether the token has been used, then its context, variable and any earlier value."""
     return repr(token).startswith("<Token used"), *referents(token)
 
 
@@ -137,12 +139,12 @@ def read_alias(alias: GenericAlias) -> Iterable[object]:
 
 
 def referents(value: object) -> list[object]:
-    """Return what an object holds. Only some versions of Python count its class among that."""
+    """Return the objects that `value` refers to. Omit its class, which some Pythons list."""
     return [part for part in gc.get_referents(value) if part is not type(value)]
 
 
 def read_generator_call(call: object) -> Iterable[object]:
-    """Read the awaitable of `asend` or `athrow`. Its last field is: new, begun or over."""
+    """Return the state of an `asend` or `athrow` awaitable, whose last C field is its progress."""
     progress = read_bytes(call, type(call).__basicsize__)[-WORD:][:INT_SIZE]
     return progress, *referents(call)
 
@@ -160,8 +162,8 @@ class IdleLoop:
 def helper_readers() -> Iterator[tuple[type, Reader]]:
     """Yield readers for the C types that asyncio and the `async` statements do not export.
 
-    The only way to get these types is to make a sample of each. `IdleLoop` notes that of the
-    callback which runs a task's next step.
+    The only way to get these types is to make a sample of each. `IdleLoop` records the type of the
+    callback that runs a task's next step.
     """
 
     async def generate() -> AsyncGenerator[None, None]:
@@ -173,7 +175,7 @@ def helper_readers() -> Iterator[tuple[type, Reader]]:
     loop: Any = IdleLoop()
     coroutine = wait()
     task: Any = asyncio.Task(coroutine, loop=loop, name="sample")
-    task._log_destroy_pending = False  # it never runs, of which asyncio would warn
+    task._log_destroy_pending = False  # else asyncio would warn that the task never ran
     # The first use of a generator calls the hooks of a loop that may be running.
     hooks = sys.get_asyncgen_hooks()
     sys.set_asyncgen_hooks(None, None)
@@ -187,7 +189,7 @@ def helper_readers() -> Iterator[tuple[type, Reader]]:
         yield kind, Reader(referents)
     for call in calls:
         yield type(call), Reader(read_generator_call)
-    # Closing them avoids the warning that they were never awaited.
+    # Close the samples, or Python would warn that they were never awaited.
     for unused in (coroutine, *calls, default):
         unused.close()
 
@@ -211,11 +213,11 @@ READERS: dict[type, Reader] = {
 
 
 def read_engine(engine: Any) -> list[object]:
-    """Read an engine of SQLAlchemy by its pool. Whoever has taken a connection is unreadable."""
+    """Return an SQLAlchemy engine's settings and pooled connections, but none that is in use."""
     pool = engine.pool
     kind = type(pool).__name__
     if kind == "AsyncAdaptedQueuePool":
-        queue = vars(pool._pool).get("_queue")  # which is made on first use
+        queue = vars(pool._pool).get("_queue")  # the queue is made on first use
         records = [] if queue is None else [*queue._queue]
     elif kind == "QueuePool":
         records = [*pool._pool.queue]
@@ -238,11 +240,14 @@ def read_engine(engine: Any) -> list[object]:
 
 
 class EngineParts(list[object]):
-    """What `read_engine` has read of a global engine, while one program's versions were in it."""
+    """The result of `read_engine` for a global engine, as one program sees that engine."""
 
 
 def read_closed_connection(connection: Any) -> Iterable[object]:
-    """The variable of a `with` statement outlives its block, as in a server's start-up."""
+    """Return the engine of a closed SQLAlchemy connection, and refuse an open connection.
+
+    A closed one is often still held by the variable of a `with` statement.
+    """
     if not connection.closed:
         raise UnsupportedState("an open connection of SQLAlchemy")
     return (connection.engine,)
@@ -261,7 +266,8 @@ def read_session_maker(maker: Any) -> Iterable[object]:
 
 POOLS_ONLY = "the engines of SQLAlchemy in {} keep no state but the connections in their pools"
 ENGINE_READER = Reader(read_engine, is_whole=True, assumption=POOLS_ONLY)
-# By the name of a class, since its package need not be installed. Only fingerprints use these.
+# These readers are keyed by class name, since the package need not be installed. Only the
+# fingerprints of `programs/live/planned/fingerprints.py` use them.
 LIBRARY_READERS = {
     "frozenlist._frozenlist:FrozenList": Reader(lambda items: (items.frozen, *items)),
     "sqlalchemy.engine.base:Engine": ENGINE_READER,

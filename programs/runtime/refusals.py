@@ -1,14 +1,15 @@
-"""Refuse what would take a program out of its virtual world, before it happens.
+"""Stop a checked program before it uses a real socket, thread or process, or blocks its loop.
 
-There are three barriers, because no single one sees everything:
+Such a *refusal* ends the check with an error that names the call and gives advice. There are three
+mechanisms, because no single one sees everything:
 
 * `RefusingLoop` overrides the methods of the loop that need a process or a pipe.
 * `REFUSED_FUNCTIONS` are stubs for functions that block, or start another loop.
-* The audit hook of `guards/barrier.py` sees each real socket, thread and process, under whatever
-  name it is reached, and even if C code asks for it.
+* The audit hook of `guards/barrier.py` sees each real socket, thread and process, even if C code
+  asks for it.
 
-A *refusal* ends the check with an error. `find_caller` returns the `place` in the code under test,
-and the standard `function` that was called there, if any.
+`find_caller` returns the `place` in the code under test, and the standard `function` that was
+called there, if any.
 """
 
 from __future__ import annotations
@@ -62,13 +63,14 @@ EVENTS = {
     "subprocess.Popen": ("subprocess.Popen", PROCESS),
     "builtins.input": ("input", BLOCKING),
 }
-# These classes are written in C, and open a file without a call that a program's disk could serve.
+# By audit event: a C class that opens a real file, bypassing the program's simulated disk.
 OPENING_EVENTS = {
     "open": "io.FileIO",
     "sqlite3.connect": "sqlite3.Connection",
     "mmap.__new__": "mmap.mmap",
 }
-# By diverted function: what refuses its use of a program's disk. `disk/bypasses.py` supplies them.
+# By intercepted function: a check that refuses the call if it needs the program's simulated disk.
+# `disk/bypasses.py` fills this table.
 FILE_RULES: dict[str, Callable[[FrameType | None, tuple[Any, ...]], None]] = {}
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
@@ -81,12 +83,15 @@ FUNCTIONS = {
     "asyncio.events.new_event_loop": OTHER_LOOP,
 }
 NO_SIGNAL = "no signal arrives, so the signal handlers of {} never run"
-# These open a pipe first, which is not what the user needs to hear.
+# These modules open a pipe first, but the user should get the advice about subprocesses.
 PROCESS_MODULES = ("subprocess", "multiprocessing", "concurrent.futures.process")
 
 
 class Refused(BaseException):
-    """Unwinds a task. A loop that retries after `except Exception` would never end otherwise."""
+    """Aborts a task after a refused call.
+
+    It is no `Exception`, or a loop that retries after `except Exception` would never end.
+    """
 
 
 class RunningJob(Protocol):
@@ -94,7 +99,7 @@ class RunningJob(Protocol):
 
     loop: object
     job: Any  # what was submitted, with its `executor`
-    is_in_thread_of: dict[object, bool]  # by the maker of an SQLite connection, as far as decided
+    is_in_thread_of: dict[object, bool]  # whether it runs in the thread of an SQLite connection
 
     def sleep(self, seconds: float) -> None: ...
     def connect(self, sock: Any, address: tuple[Any, ...]) -> None: ...
@@ -102,7 +107,7 @@ class RunningJob(Protocol):
 
 
 class Running(threading.local):
-    effects: Effects | None = None  # of the program that this thread runs
+    effects: Effects | None = None  # the record of the step that this thread is running
     job: RunningJob | None = None
 
 
@@ -111,9 +116,9 @@ RUNNING = Running()
 
 @contextmanager
 def refusing(effects: Effects | None) -> Iterator[None]:
-    """Run a program's code. A refusal stays in `effects`, whatever the program catches.
+    """Refuse forbidden calls during the block, and record the refusal in `effects`.
 
-    The finalizers of discarded copies have no effects, and are only stopped.
+    `effects` is None while the finalizers of a discarded program run. Their calls are only stopped.
     """
     install_audit_hook()
     PROGRESS.steps += 1  # tells the watchdog for endless steps that a new one has begun
@@ -137,32 +142,34 @@ def refuse(name: str, advice: str) -> NoReturn:
     elif advice == BLOCKING and RUNNING.job is not None:
         advice = JOB_WAITS
     effects: Any = RUNNING.effects
-    # The user may have tried to stub this, under a path with the same last name that never ran.
+    # Mention each unused stub with the same function name: the user may have meant it for this
+    # call.
     for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
         advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
     stop(f"calls {caller.function or name}() {caller.place}: {advice}")
 
 
 def stop(reason: str) -> NoReturn:
-    """Record a refusal, whose text lacks the node's name, and unwind the running task.
+    """Record `reason` as the step's refusal, and raise `Refused` to abort the running task.
 
-    The first refusal counts. The checker raises it after the step, even if `Refused` was caught.
+    `reason` omits the node's name. The checker reports the first refusal after the step, even if
+    `Refused` was caught.
     """
     effects: Any = RUNNING.effects
     if effects is not None:
         effects.refusal = effects.refusal or reason
         guards = effects.definition.guards
-        # Guards that are watching report their own refusal. Give them one with the node's name,
-        # since that of the handler, such as `receive`, would mean nothing to the user.
+        # Active guards report their own copy of the refusal. Put the node's name in it, since the
+        # handler's name, such as `receive`, would mean nothing to the user.
         if guards.is_hooked:
             guards.refusal = guards.refusal or f"{effects.name} {reason}"
     raise Refused(reason)
 
 
 def is_forbidden() -> bool:
-    """Return whether a program is running, and not just asking `platform` about the machine.
+    """Return whether to refuse the current call: a program makes it, and not through `platform`.
 
-    That module may start a subprocess, but only for facts that stay the same during a check.
+    `platform` may start a subprocess, but only for facts that stay the same during a check.
     """
     if THIS_THREAD.program_rule is None:  # only `refusing` sets it
         return False
@@ -188,7 +195,10 @@ def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]
 
 
 def is_programs_handler(handler: object) -> bool:
-    """The checker's handler of Ctrl-C may run within a step, and sets another for an alarm."""
+    """Return whether a signal handler belongs to the program, and not to the checker.
+
+    The checker's handler of Ctrl-C may run within a step, and installs a handler for an alarm.
+    """
     module = str(getattr(handler, "__module__", ""))
     return callable(handler) and not module.startswith("roamcheck.checker.")
 
@@ -209,7 +219,7 @@ def refusing_stub(name: str, advice: str) -> Callable[..., Any]:
 
 
 def close_coroutines(arguments: tuple[object, ...]) -> None:
-    """Avoid the warning that the argument of a refused call was never awaited."""
+    """Close the coroutines passed to a refused call, to avoid a "never awaited" warning."""
     for argument in arguments:
         if isinstance(argument, CoroutineType):
             argument.close()

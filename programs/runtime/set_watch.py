@@ -1,7 +1,8 @@
-"""Note where the steps of programs iterate over a set with several members.
+"""Record where a running asyncio program iterates over a set with several members.
 
-The source shows where code may iterate over a set, but not whether that set ever has two members,
-and so two orders. Nor does a state show it, since a set may be filled and emptied within a step.
+The checker tries only one order of a program's set, and warns if another order could matter. The
+source does not show whether a set ever has two members. Nor does a state, since a set may be filled
+and emptied within a step. So the iterations are observed as they happen.
 """
 
 from __future__ import annotations
@@ -37,11 +38,11 @@ from roamcheck.nodes.recording import untraced
 if native.is_built():
     from roamcheck.native import extension
 
-WATCHES: list[SetWatch] = []  # that of the running step is the last
+WATCHES: list[SetWatch] = []  # a stack, with the running step's watch on top
 
 
 class Sighting:
-    """What was true each time that one instruction iterated over a set of several members."""
+    """A summary of all iterations that one instruction has made over sets of several members."""
 
     def __init__(self, code: CodeType, offset: int) -> None:
         self.code = code  # kept, so that its address is not reused
@@ -49,7 +50,7 @@ class Sighting:
         self.first_line = first or code.co_firstlineno
         self.last_line = last or sys.maxsize
         self.is_sortable = True
-        self.harmless = Iteration.CANCEL | Iteration.GATHER  # the purposes that show no order
+        self.harmless = Iteration.CANCEL | Iteration.GATHER  # uses in which no order has mattered
 
     def add(self, members: Sequence[Any]) -> None:
         self.is_sortable = self.is_sortable and is_sortable(members)
@@ -58,11 +59,11 @@ class Sighting:
 
 
 def harmless_purposes(members: Sequence[Any]) -> Iteration:
-    """Return the purposes for which the order of these members cannot show."""
+    """Return the uses of a set (CANCEL, GATHER) for which its order cannot matter."""
     purposes = Iteration(0)
     if not all(issubclass(type(member), asyncio.Task) for member in members):
         return purposes
-    # With only one task that has more to do than to end, there is nothing to reorder.
+    # The order of cancellations is irrelevant if at most one task runs code when it is cancelled.
     if sum(map(reacts_to_cancel, members)) <= 1:
         purposes |= Iteration.CANCEL
     # `gather` raises the first exception that it finds.
@@ -72,7 +73,7 @@ def harmless_purposes(members: Sequence[Any]) -> Iteration:
 
 
 class SetWatch:
-    """The sightings in all steps of one network."""
+    """Collects a `Sighting` for each instruction that iterates over a set in a program's step."""
 
     def __init__(self) -> None:
         self.sightings: dict[tuple[int, int], Sighting] = {}  # by the code's address, and offset
@@ -81,7 +82,7 @@ class SetWatch:
     def applied(self) -> Iterator[None]:
         """Watch one step."""
         if native.is_built():
-            extension.divert_function(set.pop, before_pop)  # until the barrier is lowered
+            extension.divert_function(set.pop, before_pop)  # until the isolation of user code ends
         WATCHES.append(self)
         outer = listen(note_caller)
         try:
@@ -117,8 +118,9 @@ def before_pop(members: Any) -> None:
 
 @cache
 def visible_iterations() -> frozenset[Iteration]:
-    """Return the forms that a watch sees. Only the extension can divert `pop`."""
-    pop = eval("lambda s: s.pop()", {"__name__": "<probe>"})  # as if the user's
+    """Return the kinds of iteration that a `SetWatch` can see. `pop` needs the C extension."""
+    # This name makes it count as user code.
+    pop = eval("lambda s: s.pop()", {"__name__": "<probe>"})
     watch = SetWatch()
     with watch.applied():
         pop({1, 2})
@@ -166,10 +168,10 @@ def lets_cancel_pass(handler: ast.ExceptHandler) -> bool:
 
 
 def reacts_to_cancel(task: Any) -> bool:
-    """Return whether cancelling a task may run more of the program: a handler, or a waiter."""
+    """Return whether cancelling a task may run more code, such as an `except` block or a waiter."""
     for callback, _ in task._callbacks or ():
         if type(callback) is not BuiltinMethodType or type(callback.__self__) is not set:
-            return True  # unlike `tasks.discard`
+            return True  # only a set's method, such as `tasks.discard`, is harmless
     awaited = task.get_coro()
     while type(awaited) is CoroutineType:
         frame: Any = awaited.cr_frame  # None once it has ended

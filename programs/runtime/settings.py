@@ -1,4 +1,4 @@
-"""The attributes of a `Program` that decide which executions are explored."""
+"""Validate and copy the settings of a `Program`, such as `overlaps`, that shape the search."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 
 class Settings(NamedTuple):
-    """Their values at the end of `__init__`. `Program` documents them."""
+    """A program's settings as they were when its `__init__` ended. `Program` documents them."""
 
     overlaps: float
     patient: bool
@@ -19,7 +19,7 @@ class Settings(NamedTuple):
 
 
 class Bounds(NamedTuple):
-    """The settings that silence timers. The clock keeps them."""
+    """The settings that keep some timers from ever firing. The program's clock stores them."""
 
     clock_limit: float | None = None
     dormant_timers: tuple[str, ...] = ()
@@ -76,7 +76,7 @@ RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
 
 
 def setting_errors(program: object) -> Iterator[str]:
-    """Yield a message for each invalid setting. A method may have such a name by accident."""
+    """Yield a message for each invalid setting, including a method that has a setting's name."""
     for name, (is_valid, expected) in RULES.items():
         if not is_valid(value := getattr(program, name)):
             found = "a method; rename it" if callable(value) else repr(value)
@@ -100,8 +100,8 @@ read_settings = attrgetter(*Settings._fields)
 def changed_setting(program: Any, settings: Settings, bounds: Bounds) -> str | None:
     """Return the name of a setting that no longer has its value from `__init__`.
 
-    The runtime reads them only once, so a later change would be silently ignored. The loop and its
-    kernel keep the original values that `settings` and `bounds` lack.
+    The runtime reads the settings only once, so a later change would be silently ignored. The
+    original values are in `settings` and `bounds`, or else on the loop and its kernel.
     """
     if program.exits_with_main is not program._loop.exits_with_main:
         return "exits_with_main"

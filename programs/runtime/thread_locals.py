@@ -1,12 +1,13 @@
-"""A job has the `threading.local` values of its worker, although all code runs in one real thread.
+"""Give each simulated pool thread its own `threading.local` values, within one real thread.
 
-Python keys those values by the real thread, and the checker keeps its own there too, so they cannot
-be exchanged all at once. Nor is there a list of such objects. So while a job runs, the C slots by
-which their attributes are read and written lead here, as in `set_slots.py`. For the length of one
-access, the object then holds the values of the job's `PoolThread`.
+The checker runs a program's executor calls (*jobs*) in its own thread. Python keys thread-local
+values by the real thread, and has no list of the `local` objects, so they cannot all be swapped at
+once. The checker's own values must stay too. So while a job runs, the C slots that get and set a
+`local`'s attributes are redirected to `access`, with the technique of `set_slots.py`. During one
+access, the object holds the values of the job's `PoolThread`.
 
-Which thread of a pool takes a job is a choice. It is made only when the job first could tell, so
-other programs get no more states.
+The search chooses which thread of a pool takes a job. It does so only when the job first could tell
+the difference, so other programs get no more states.
 """
 
 from __future__ import annotations
@@ -32,13 +33,14 @@ from .fidelity import is_faithful
 from .frames import is_program_code, module_of, running_frames
 from .refusals import RUNNING
 
-MAX_THREADS = 2  # of one pool; enough for a job both to find and to miss what another has left
+MAX_THREADS = 2  # per pool; enough for a job to run in the same thread as another job, or not
 FEW_THREADS = f"the jobs of {{}} run in at most {MAX_THREADS} threads of each pool"
-THREAD_NAMES = ("first thread", "second thread")  # in a trace
-# The number of CPython's slot, its position in a type, and the number of the slot that lends it a
-# C function with the same signature.
+THREAD_NAMES = ("first thread", "second thread")  # the labels of the choice in a trace
+# For each slot to redirect: its number in CPython, its position in a type object, and the number of
+# another slot with the same C signature. That slot's function, which calls a method in `LENT`, is
+# borrowed as the replacement.
 SLOTS = ((58, 16, 76), (69, 17, 55))  # tp_getattro from `@=`, and tp_setattro from tp_descr_set
-[NAMESPACE] = gc.get_referents(vars(local))  # the dict behind that read-only view
+[NAMESPACE] = gc.get_referents(vars(local))  # the writable dict behind `vars(local)`
 
 
 class Diversion(NamedTuple):
@@ -52,7 +54,7 @@ DIVERTED: list[Diversion] = []  # empty unless a job is running
 
 
 class PoolThread:
-    """A thread of a pool, of which some job has used the values or the identity."""
+    """A simulated pool thread, made once a job uses thread-local values or a thread's identity."""
 
     def __init__(self, pool: Any, number: int) -> None:
         self.pool = pool
@@ -61,7 +63,7 @@ class PoolThread:
 
 
 def running_worker() -> PoolThread | None:
-    """Return the thread of the running job, or None for that of the loop."""
+    """Return the running job's thread, choosing it on first use. None means the loop's thread."""
     if RUNNING.job is None or not is_faithful():
         return None
     job = RUNNING.job.job
@@ -86,7 +88,7 @@ def running_worker() -> PoolThread | None:
     loop.workers = (*alive, worker)
     if known and (
         initializer := job.initializer()
-    ):  # the first thread has run it as its first job began
+    ):  # a pool's first thread ran the initializer when its first job began
         initializer()
     return worker
 
@@ -94,7 +96,7 @@ def running_worker() -> PoolThread | None:
 def access(operation: Callable[..., Any], storage: local, name: str, *value: object) -> Any:
     """Get, set or delete an attribute, among the values of the running job's thread."""
     caller = sys._getframe(2)
-    # anyio only marks a worker for the length of a job, which `jobs.py` does in its place.
+    # Leave anyio's own thread-locals alone: they last for one job, and `jobs.py` sets them.
     is_own = is_program_code(caller) and not module_of(caller).startswith("anyio.")
     worker = running_worker() if is_own else None
     with undiverted():
@@ -104,7 +106,7 @@ def access(operation: Callable[..., Any], storage: local, name: str, *value: obj
         if values is None:
             values = {}
             worker.values.append((storage, values))
-            if is_under_construction(storage, caller):  # which the loop's thread must repeat
+            if is_under_construction(storage, caller):  # the loop's thread needs `__init__` too
                 initialize(storage)
             else:
                 with holding(storage, values):
@@ -117,7 +119,7 @@ def access(operation: Callable[..., Any], storage: local, name: str, *value: obj
 
 @contextmanager
 def holding(storage: local, values: dict[str, Any]) -> Iterator[None]:
-    """Put a worker's values in place of the loop's, and afterwards store their changes."""
+    """Put a worker's `values` into `storage` during the block, then save their changes."""
     real = thread_dict(storage)
     of_loop = real.copy()
     real.clear()
@@ -133,7 +135,7 @@ def holding(storage: local, values: dict[str, Any]) -> Iterator[None]:
 
 def initialize(storage: local) -> None:
     """Call a subclass's `__init__` with the original arguments, as each new thread does."""
-    parts = gc.get_referents(storage)  # no attribute shows them
+    parts = gc.get_referents(storage)  # no attribute shows the original arguments
     kind = type(storage)
     if kind.__init__ is not local.__init__:
         # A subclass's own fields come first. The keywords, if any, follow the arguments.
@@ -148,7 +150,7 @@ def is_under_construction(storage: local, caller: FrameType) -> bool:
     return any(frame.f_code is code for frame in running_frames(caller))
 
 
-# The methods that the lent functions call. `local` has them only while a job runs.
+# The methods that the borrowed slot functions call. `local` has them only while a job runs.
 LENT: dict[str, Callable[..., Any]] = {
     "__imatmul__": lambda storage, name: access(getattr, storage, name),
     "__set__": lambda storage, name, value: access(setattr, storage, name, value),
@@ -158,7 +160,10 @@ LENT: dict[str, Callable[..., Any]] = {
 
 @cache
 def lent_functions() -> dict[int, int]:
-    """Return the addresses by position in a type; none if types have another layout."""
+    """Return the address of each replacement C function, by its slot's position in a type object.
+
+    The result is empty if this Python lays out its types differently.
+    """
     lender = type("Lender", (), LENT)
     if any(slot_field(local, word).value != slot_function(local, slot) for slot, word, _ in SLOTS):
         return {}
@@ -195,7 +200,10 @@ def restore() -> None:
 
 @contextmanager
 def own_thread_locals() -> Iterator[None]:
-    """Surround a job's function. Another job may run within it, if it waits for that."""
+    """Give a job its thread's `threading.local` values during the block.
+
+    Blocks may nest, since a job that waits for another job runs it.
+    """
     if DIVERTED:
         yield
         return

@@ -1,7 +1,9 @@
-"""Take back what an executor's job has done, so that it can run again from its start.
+"""Undo the changes of a function that a program has given to an executor, so it can run again.
 
-A savepoint cannot see into every C object, such as an iterator. So whoever relies on one must
-compare frozen states afterwards, which do show those.
+Such a *job* is aborted at a blocking `connect`, and later rerun from its start (see `jobs.py`). A
+*savepoint* records objects before the job, and restores them in place. It cannot see into every C
+object, such as an iterator. So its user must check afterwards that the program's frozen state,
+which does show those objects, is as before.
 """
 
 from __future__ import annotations
@@ -27,14 +29,14 @@ from .precision import Precision
 
 
 class SparingSavepoint(Savepoint):
-    """Undoes only what has changed.
+    """A savepoint that refills a container only if its members have changed.
 
-    Some objects are shared with other programs, and filling a set again may change its order.
+    Some objects are shared with other programs, and refilling a set may change its order.
     """
 
     @override
     def skips(self, value: object) -> bool:
-        # Even `isinstance` fails on a dead proxy.
+        # Skip weak proxies: even `isinstance` raises if the target has been freed.
         return type(value) in ProxyTypes or super().skips(value)
 
     @override
@@ -56,25 +58,29 @@ class SparingSavepoint(Savepoint):
 
 
 class ProgramSavepoint(SparingSavepoint):
-    """Covers all that a job can reach: the running program's data, globals, loop and notes.
+    """A savepoint of all that a job can reach: the running program's data, globals, loop and notes.
 
-    The loop's tasks need no rewinding, since none of them runs meanwhile.
+    The loop's tasks need no restoring, since none of them runs during the job.
     """
 
     def __init__(self, effects: Any) -> None:
         self.globals = effects.references.globals
-        # Swapping the program's globals out stores them in its loop and its remains.
+        # Swapping the program's globals out stores them in its loop and in `COPIES`, where the
+        # savepoint finds them.
         with self.globals.applied(None):
             super().__init__((effects.node, COPIES.hold(effects.node).globals, effects.sends))
 
     @override
     def skips(self, value: object) -> bool:
-        """What the step has found out about the model stays true."""
+        """Also skip `Precision` and `Effects`, so that facts learned about the model are kept."""
         return super().skips(value) or is_a(value, Precision | Effects)
 
     @override
     def save(self, value: Any) -> Iterator[Any]:
-        """Also follow what carries a function and its arguments to a thread."""
+        """Yield an object's parts, including those inside wrappers such as `partial` and `Context`.
+
+        Such wrappers carry a job's function and arguments.
+        """
         yield from super().save(value)
         if is_a(value, partial | BuiltinMethodType):
             yield from gc.get_referents(value)

@@ -1,12 +1,11 @@
-"""Say what each task of a program waits for, and at which line.
+"""Describe, for a report, what each asyncio task of a program waits for, and at which line.
 
-asyncio records only the future on which a task is parked. What that future stands for is read off
-the task's suspended frames: one in `Lock.acquire` has the lock as its `self`.
+asyncio records only the future that a task awaits, its `_fut_waiter`. The task's suspended frames
+show what that future stands for. For example, a frame of `Lock.acquire` has the lock as its `self`.
 
-That future is the task's `_fut_waiter`. *Program code* is the user's or a library's. `place_in`
-finds the user's innermost line in a stack, with the library's line `inside` it, and returns None if
-there is no program code. `depth` counts the futures that have been followed, since they may wait
-for each other in a cycle.
+*Program code* is the user's or a library's. `place_in` finds the user's innermost line in a stack,
+with the library's line `inside` it, and returns None if there is no program code. `depth` counts
+the futures that have been followed, since they may wait for each other in a cycle.
 """
 
 from __future__ import annotations
@@ -26,7 +25,8 @@ from .frames import Place, is_program_code, is_program_module, module_of, place_
 from .jobs import Job, job_name
 from .sockets.endpoint import Socket
 
-# By the asyncio function that a task is suspended in. `{}` names the object that is its `self`.
+# What a task waits for, by the asyncio function that it is suspended in. `{}` is replaced by a name
+# for that function's `self`.
 PRIMITIVES = {
     "Lock.acquire": "the lock {}",
     "Semaphore.acquire": "the semaphore {}",
@@ -39,7 +39,8 @@ PRIMITIVES = {
     "Server.serve_forever": "connections",
     "Server.wait_closed": "the server {} to close",
 }
-# By the function; the variable that leads to the socket, and a phrase in which `{}` is the peer.
+# For each of asyncio's socket functions: its variable that leads to the socket, and a phrase in
+# which `{}` is the peer.
 SOCKET_CALLS = {
     "StreamReader._wait_for_data": ("self", "data from {}"),
     "StreamWriter.drain": ("self", "{} to read"),
@@ -52,16 +53,16 @@ SOCKET_CALLS = {
         for name in ("recv", "recv_into", "recvfrom", "recvfrom_into")
     },
 }
-# By the function, the variable that holds the futures or tasks for which it waits.
+# For each asyncio function that waits for futures or tasks, the variable that holds them.
 JOINS = {
     "_wait": "fs",
     "wait_for": "fut",
     "_cancel_and_wait": "fut",
     "staggered_race": "running_tasks",
 }
-MAX_PATH = 4  # names in the expression for a lock or the like
-MAX_BREADTH = 10_000  # values at one depth of the search for it
-MAX_DEPTH = 8  # of futures that wait for futures, which may form a cycle
+MAX_PATH = 4  # the most parts in an expression, such as `self.locks['a']`, that names an object
+MAX_BREADTH = 10_000  # the most values that `path_to` examines at one depth
+MAX_DEPTH = 8  # the most futures to follow in a chain, since they may form a cycle
 
 
 class Wait(NamedTuple):
@@ -81,12 +82,12 @@ def peer_of(holder: Any) -> str | None:
     for name in ("_transport", "transport", "_sock"):
         holder = attributes(holder).get(name) or holder
     peer = getattr(holder, "peer", None) if is_a(holder, Socket) else None
-    # `peer` is (address, port). Show the address if it is no node's.
+    # `peer` is (address, port). Return the address itself if it belongs to no node.
     return holder.kernel.resolver.node_at(peer[0]) or peer[0] if peer else None
 
 
 def job_behind(future: Any) -> Job | None:
-    """Return the job whose result `wrap_future` will copy to a future.
+    """Return the unfinished executor job that will complete `future` (via `wrap_future`), or None.
 
     The only link is the closure of asyncio's callback that passes a cancellation on to the job.
     """
@@ -103,7 +104,7 @@ def joined(words: Iterable[str]) -> str:
 
 
 class Waits:
-    """Describes the tasks of one live program. `names` has theirs, by address."""
+    """Describes what one program's tasks wait for. `names` has their names, by address."""
 
     def __init__(self, program: object, names: Mapping[int, str]) -> None:
         self.program = program
@@ -117,9 +118,10 @@ class Waits:
         return Wait(self.names[id(task)], place, self.target(task, 0))
 
     def target(self, task: Any, depth: int) -> str | None:
-        """Return what a task waits for, such as "the lock self.lock"; None if it can run.
+        """Return what a task waits for, such as "the lock self.lock", or None if it can run.
 
-        The outermost known function of asyncio below the program's own code says it best.
+        The description comes from the outermost known asyncio function that the program's innermost
+        frame is calling, or else from the awaited future.
         """
         future = task._fut_waiter
         if future is None or future.done():
@@ -161,7 +163,7 @@ class Waits:
     def futures_text(
         self, futures: Iterable[Any], callers: list[FrameType], depth: int
     ) -> str | None:
-        """Name the unfinished ones among futures, as in "tasks read and write"."""
+        """Describe the unfinished futures, as in "tasks read and write"; None if all are done."""
         texts = [self.future_text(each, callers, depth) for each in futures if not each.done()]
         if len(texts) > 1 and all(text.startswith("task ") for text in texts):
             return f"tasks {joined(sorted(text.removeprefix('task ') for text in texts))}"
@@ -172,11 +174,12 @@ class Waits:
         if isinstance(future, asyncio.Task):
             if place_in(suspended_frames(future.get_coro())) and id(future) in self.names:
                 return f"task {self.names[id(future)]}"
-            # The program did not write this task, so it waits for whatever the task does.
+            # This task is no named task of the program, so describe what it waits for instead.
             return (depth < MAX_DEPTH and self.target(future, depth + 1)) or "a task"
         if job := job_behind(future):
             return f"the job {job_name(job.call)}"
-        children = getattr(future, "_children", ()) if depth < MAX_DEPTH else ()  # of `gather`
+        # The future of `gather` lists the futures that it awaits.
+        children = getattr(future, "_children", ()) if depth < MAX_DEPTH else ()
         if text := self.futures_text(children, callers, depth + 1):
             return text
         # A library's own futures have names that mean nothing at the user's line.
@@ -189,24 +192,28 @@ class Waits:
         return f"the future {name}" if name else "a future"
 
     def nearby_peer(self, owner: object) -> str | None:
-        """Return the peer of an object that is a protocol, or has exactly one or a transport."""
+        """Return the node that `owner` is connected to, or None unless there is exactly one.
+
+        `owner` and its attributes count if they are asyncio protocols or transports.
+        """
         parts = (owner, *attributes(owner).values())
         kinds = asyncio.BaseProtocol | asyncio.BaseTransport
         peers = {peer_of(part) for part in parts if is_a(part, kinds)} - {None}
         return peers.pop() if len(peers) == 1 else None
 
     def name_of(self, value: object, callers: list[FrameType]) -> str | None:
-        """Return an expression for a value: from the program, or else from a waiting function.
+        """Return an expression that names `value`, such as "self.lock", or None.
 
-        Tasks that wait for one lock should call it by one name, so the program comes first.
+        The program's attributes are tried before the variables of `callers`, so that all tasks that
+        wait for one lock call it by the same name.
         """
         own = [
             (f"self.{name}", part)
             for name, part in attributes(self.program).items()
-            if name != "_loop"  # the runtime's, not the user's
+            if name != "_loop"  # the checker adds this attribute
         ]
         variables = [
-            # Only the program is `self` in a trace.
+            # In a trace, `self` means the program, so any other `self` gets its class's name.
             (type(variable).__name__ if name == "self" else name, variable)
             for frame in reversed(callers)
             for name, variable in frame.f_locals.items()
@@ -216,7 +223,7 @@ class Waits:
 
 
 def path_to(target: object, roots: list[tuple[str, object]]) -> str | None:
-    """Return the shortest path to an object, if it is near one of these named values."""
+    """Return the shortest expression that leads from a named root to `target`, or None."""
     for _ in range(MAX_PATH):
         if path := next((path for path, value in roots if value is target), None):
             return path

@@ -1,8 +1,8 @@
-"""The certificates of TLS contexts, which no handshake needs.
+"""Skip the loading of CA certificates into a program's `ssl.SSLContext`, to keep steps fast.
 
-An HTTP client builds a context even for `http://`. Parsing the authorities' certificates takes
-longer than all else that a step does, and a program is restored by repeating its steps. TLS passes
-as plain bytes (`tls.py`), so the certificates are loaded only if the program asks about them.
+An HTTP client builds a context even for `http://`. Parsing the certificates takes longer than the
+rest of a step, and steps are repeated often. The simulated TLS (`tls.py`) needs no certificates. So
+each load is only recorded, and is made if the program asks about the certificates.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def plain(argument: Any) -> Any:
 
 
 def defer(name: str, _node: object, context: Any, /, *arguments: Any, **options: Any) -> None:
-    """Stand in for the loader `name`: record the call on the context, and leave it empty."""
+    """Replace the method `name`: record the call on the context, but leave the context empty."""
     load = name, (*map(plain, arguments),), tuple((k, plain(v)) for k, v in options.items())
     loaded((load,))  # raises what the call would have raised
     context._deferred_loads = (*getattr(context, "_deferred_loads", ()), load)

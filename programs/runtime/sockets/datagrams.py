@@ -1,9 +1,9 @@
-"""Which of the sockets on a port get a datagram, by the rules of Linux.
+"""Decide which simulated sockets on a port receive a UDP datagram, by the rules of Linux.
 
-A *group* is an address for multicast or broadcast. The sender's kernel cannot know who listens, so
-it sends a copy to every program. Each copy is a message of its own, and can be lost, delayed or cut
-off by a partition. On arrival it goes to all the sockets that want it. Any other datagram goes to
-one socket, even if several share its port.
+A *group* is an address for multicast or broadcast. The sender cannot know who listens to a group,
+so it sends a copy to every program. Each copy can be lost, delayed or cut off by a partition. On
+arrival, it goes to all the sockets that want it. Any other datagram goes to one socket, even if
+several share its port.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from roamcheck.programs.runtime.addresses import is_multicast, is_own_machine, s
 
 from .endpoint import Socket
 
-ALL_HOSTS = ("224.0.0.1", "ff02::1")  # every machine is a member of these
+ALL_HOSTS = ("224.0.0.1", "ff02::1")  # every machine is a member of these groups
 
 
 def wants_group(sock: Socket, group: str) -> bool:
-    """Return whether a socket gets what is sent to a group on its port.
+    """Return whether a socket gets the datagrams that are sent to `group` on its port.
 
-    One that is bound to its machine's address gets nothing. And it is the machine that joins a
-    group: by default, a socket also gets the groups that other sockets have joined.
+    A socket that is bound to its machine's own address gets none. By default, a socket also gets
+    the groups that other sockets of its machine have joined.
     """
     if sock.host and spelling_of(sock.host) != group:
         return False
@@ -34,10 +34,10 @@ def wants_group(sock: Socket, group: str) -> bool:
 
 
 def sole_receiver(sockets: list[Socket], host: str, source: int) -> Socket:
-    """Return the socket that gets a datagram from this address and port, out of those that could.
+    """Return which of `sockets` gets a datagram from the address `host` and the port `source`.
 
-    The closest match wins: a connected socket, then one with a fitting address. Among equals it is
-    the last to have bound, except that SO_REUSEPORT spreads the senders by a hash.
+    The closest match wins: a connected socket, then a socket with a fitting address. In a tie, the
+    socket that was bound last wins, except that SO_REUSEPORT spreads the senders by a hash.
     """
     if not any(each.earlier_binds for each in sockets):  # none shares its port
         return sockets[0]
@@ -52,7 +52,8 @@ def sole_receiver(sockets: list[Socket], host: str, source: int) -> Socket:
     last = max(equals, key=lambda each: each.earlier_binds)
     if len(equals) == 1 or last.peer or not last.has_flag("SO_REUSEPORT"):
         return last
-    # The hash could pick any socket, but keeps to it for as long as the sockets stay the same.
+    # The hash could pick any socket, so the search tries each. A sender keeps its socket for as
+    # long as the candidates stay the same.
     flow = host, source, tuple(sorted(each.fd for each in equals))
     chosen = next((each for each in equals if flow in each.flows), None)
     if chosen is None:

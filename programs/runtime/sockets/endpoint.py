@@ -1,16 +1,18 @@
-"""What stands for `socket.socket` while a program runs.
+"""The simulated socket that replaces `socket.socket` while the checker runs an asyncio program.
 
-asyncio's transports must get the results and errors of Linux, yet a socket is part of every state.
-So it has no sequence numbers and no send buffer. A write becomes a segment at once.
+It must give the results and errors of Linux. But it is part of every state, so it has no sequence
+numbers and no send buffer. A write at once becomes a *segment*, a packet that the node's *kernel*
+passes to the network.
 
-* No call waits. It raises EAGAIN or, if the socket is blocking, the program is refused.
-* Where Linux's answer depends on timing, `may_happen` has the search try both.
-* A writer that fills the window marks its segment as "last data", or is told "window full". It then
-  writes no more until it is told "window open".
+* No call waits. It raises EAGAIN instead, or ends the check with an error (`refuse`) if the socket
+  is blocking.
+* Where Linux's answer depends on timing, `may_happen` has the search try both answers.
+* The *window* is how many bytes may be unread. A writer that fills it marks its segment as "last
+  data", or is told "window full". It then writes no more until it is told "window open".
 * While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
 
-`refuse` ends the check with an error, whereas `failure` makes an OSError that the program may
-handle. `RUNNING.job` is set while a function runs that the program gave to an executor. Until a
+A *dial* is an attempt to connect. A *job* is a function that the program gave to an executor;
+`RUNNING.job` is set while it runs. `failure` makes an OSError that the program may handle. Until a
 program uses IPv6 (`is_dual_stack`), the model does not tell the versions of IP apart.
 """
 
@@ -51,10 +53,11 @@ TYPE_FLAGS = getattr(socket, "SOCK_NONBLOCK", 0) | getattr(socket, "SOCK_CLOEXEC
 PEEK = int(socket.MSG_PEEK)
 RECEIVE_FLAGS = int(PEEK | getattr(socket, "MSG_DONTWAIT", 0))
 SEND_FLAGS = int(getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0))
-# Programs connect to these only to learn their own address. Few subnets broadcast on them.
+# Programs connect to these addresses only to learn their own, so SO_BROADCAST is not required. Few
+# subnets broadcast on them.
 ROUTE_PROBES = ("10.255.255.255", "192.255.255.255")
-NO_SPLIT = "no split"  # the first option of a long write
-END_OF_FILE = "end of file"  # the first option of how a crash shows
+NO_SPLIT = "no split"  # labels the default choice for a long write: it arrives whole
+END_OF_FILE = "end of file"  # labels the default choice for what a peer's crash looks like
 Connection = tuple[str, int]  # the peer, and this node's number for the connection
 
 
@@ -63,20 +66,20 @@ def lowest(first: int, used: Container[int]) -> int:
 
 
 def may_happen(event: str, otherwise: str) -> bool:
-    """Return both False and True, in two branches of the search. A trace shows the words."""
+    """Return whether `event` happens. The search tries both cases, and a trace shows the label."""
     return handler_effects("socket").select([otherwise, event]) == event
 
 
 class SocketHost(Protocol):
     """The kernel of a node, as its sockets see it."""
 
-    name: str  # of the node
+    name: str  # the node's name
     resolver: Resolver
     sizes: Sizes
-    has_split: bool  # whether a write has arrived in two parts, which only one may
-    sockets: dict[int, Socket]  # the open ones, by descriptor
+    has_split: bool  # whether a write has been split in two; a program gets only one split
+    sockets: dict[int, Socket]  # the open sockets, by descriptor
     streams: dict[Connection, Socket]
-    dials: dict[int, Socket | None]  # those that are connecting, by port; None once closed
+    dials: dict[int, Socket | None]  # the connecting sockets, by port; None if closed meanwhile
     woken: list[int]  # the descriptors that have got input
 
     def is_former(self) -> bool: ...
@@ -88,7 +91,7 @@ class SocketHost(Protocol):
     def post(self, host: str, datagram: Segment) -> None: ...
     def post_to_group(self, sock: Socket, host: str, port: int, data: bytes) -> None: ...
     def emit(self, connection: Connection, segment: Segment) -> None: ...
-    def merge_writes(self, connection: Connection) -> None: ...  # of this step, into few segments
+    def merge_writes(self, connection: Connection) -> None: ...  # joins this step's small writes
     def probe(self, peer: str) -> None: ...  # a retransmission, which ends in a reset or a timeout
     def reset(self, kind: Kind) -> Segment: ...
     def hang_up(self, connection: Connection) -> None: ...
@@ -111,41 +114,44 @@ def not_modelled(name: str) -> Callable[..., NoReturn]:
 
 
 class Socket(Options):
-    """Stands for `socket.socket`.
+    """A simulated TCP or UDP socket.
 
-    A field returns to its default by being deleted, since an assigned one would make another state.
-    These members are inherited:
+    To reset a field, delete it: assigning the default value would make a different state. These
+    members are inherited:
 
     * `state` is "new", "listening", "connecting", "connected", "broken" or "closed".
-      `_require_open` raises EBADF in the last. A stream stays "connected" when its peer closes.
+      `_require_open` raises EBADF if it is "closed". A stream stays "connected" when its peer
+      closes.
     * `has_eof` says that the peer writes no more. `shutdown` sets `has_sent_eof` and
       `has_stopped_reading`.
     * `error` is an `errno` code that a later call raises, once.
-    * `awaits` is the bad news on its way after a write: a "reset" from a peer that has closed, or a
-      "probe answer" about one that is silent.
-    * `_number` reads one of the `options`, and `_buffer_size` a size, which is infinite unless set.
+    * `awaits` names the segment that will break the connection after a write: a "reset" if the peer
+      has closed, or a "probe answer" if the peer has silently given up.
+    * `_number` reads an integer option, and `_buffer_size` a buffer's size, infinite unless set.
     """
 
-    # An instance stores only what differs from these, which keeps a node's state small.
+    # These are defaults. An instance stores only the values that differ, to keep states small.
     host = ""  # the address that it is bound to, unless that is the wildcard
     port = 0
     peer: Address | None = None
-    # If it shares its UDP port; see `datagrams.py`.
-    earlier_binds = 0  # more than that of each socket that was there before
-    flows: tuple[tuple[str, int, tuple[int, ...]], ...] = ()  # that SO_REUSEPORT has given to it
-    # Where a stream's segments go. At most one is set, and none once the peer has closed.
-    connection: Connection | None = None  # through the network
-    partner: Socket | None = None  # to the other end, which is in the same node
-    silent_peer = ""  # nowhere: this node has given up the connection during a partition
+    # The next two fields matter only if the socket shares its UDP port; see `datagrams.py`.
+    earlier_binds = 0  # orders the port's sockets: a later `bind` gives a higher value
+    flows: tuple[tuple[str, int, tuple[int, ...]], ...] = ()  # its senders under SO_REUSEPORT
+    # The next three fields say where a stream's segments go. At most one is set, and none once the
+    # peer has closed.
+    connection: Connection | None = None  # set if the other end is in another node
+    partner: Socket | None = None  # the other end, if it is in the same node
+    silent_peer = ""  # the peer's name, if it has given up the connection during a partition
     # Flow control.
     peer_window: float = inf  # the peer's `tcp_window`, if that is set
-    written = 0  # in this step
-    is_full = False  # it waits for "window open"
-    has_reopened = False  # it has got that, and not written since
-    owes_window = False  # its peer waits for that
-    # Closing TLS; see `programs/runtime/sockets/tls.py`.
-    has_tls = False  # a layer above it answers a "close notify", by closing it
-    on_unanswered: Callable[[], object] | None = None  # set while it waits for such an answer
+    written = 0  # the number of bytes written in this step
+    is_full = False  # whether writes must wait for "window open"
+    has_reopened = False  # whether "window open" has arrived since the last write
+    owes_window = False  # whether the peer waits for "window open" from this socket
+    # The next two fields serve to close TLS; see `programs/runtime/sockets/tls.py`.
+    has_tls = False  # whether asyncio's TLS layer answers a "close notify", by closing the socket
+    # Starts the timeout of a TLS close. It is set while our "close notify" awaits an answer.
+    on_unanswered: Callable[[], object] | None = None
 
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None
@@ -197,7 +203,7 @@ class Socket(Options):
     # ---- addresses -------------------------------------------------------------------------------
 
     def getsockname(self) -> Address:
-        """Return the own address. Connecting turns a wildcard into the one that the peer sees."""
+        """Return the local address. After `connect`, a wildcard becomes what the peer sees."""
         self._require_open()
         if self.family == UNIX:  # the ends of a `socketpair` have no name
             return ""  # type: ignore[return-value]
@@ -226,9 +232,9 @@ class Socket(Options):
     # ---- connecting ------------------------------------------------------------------------------
 
     def bind(self, address: Address) -> None:
-        """Take a port, or any free one for 0.
+        """Bind to an address, or to any free port if its port is 0.
 
-        Another socket on that port is in the way only if their versions of IP and their addresses
+        Another socket on that port conflicts only if their versions of IP and their addresses
         overlap. The wildcard is stored as "", and overlaps every address.
         """
         self._require_open()
@@ -238,7 +244,8 @@ class Socket(Options):
             raise failure(errno.EINVAL)
         overlapping = []
         for other in self.kernel.bound(self.type, port):
-            if RUNNING.job and other in RUNNING.job.job.stand_ins():  # perhaps for this very socket
+            # An earlier run of this job may have left `other`, to connect for this very socket.
+            if RUNNING.job and other in RUNNING.job.job.stand_ins():
                 continue
             is_same_host = host == other.host or not host or not other.host
             is_same_version = other.family == self.family
@@ -253,9 +260,9 @@ class Socket(Options):
         self.port = port or self.kernel.free_port(self.type)
 
     def _share_port(self, other: Socket) -> None:
-        """Raise an error unless this socket may bind the port of another.
+        """Raise an error unless this socket may bind the port that `other` has.
 
-        SO_REUSEADDR lets a server bind again while its old connections remain. With that or
+        SO_REUSEADDR lets a server bind again while its old connections remain. With SO_REUSEADDR or
         SO_REUSEPORT, several sockets can receive datagrams on one port.
         """
 
@@ -291,7 +298,10 @@ class Socket(Options):
         return accepted, accepted.peer
 
     def connect(self, address: Address) -> None:
-        """Set the peer, and begin a stream's handshake. Only an executor's job may wait for it."""
+        """Set the peer, and begin a stream's handshake.
+
+        Only an executor job may block until the handshake ends.
+        """
         self._require_open()
         host, port = self._destination(address)
         is_stream = self.type == socket.SOCK_STREAM
@@ -306,8 +316,8 @@ class Socket(Options):
             raise OSError(errno.EHOSTUNREACH, f"No route to host: {host} is not in `hosts`")
         blocked_job = RUNNING.job if is_stream and self.getblocking() else None
         if blocked_job and node != self.kernel.name:
-            # This unwinds the job. It runs again once the answer has come, and then gets the
-            # outcome.
+            # The first time, this call aborts the job. The job runs again once the peer has
+            # answered, and the call then gives the outcome.
             blocked_job.connect(self, (host, port))
             return
         self._bind_any()
@@ -317,13 +327,13 @@ class Socket(Options):
             self.kernel.dial(self, node, port)
             if not blocked_job:
                 self._wait("connect", errno.EINPROGRESS)
-            self._report_error()  # a job's dial within this node has its answer already
+            self._report_error()  # a blocking connect within this node has its outcome already
 
     def prepare_dial(self, address: Address) -> Callable[[], Socket]:
-        """Return what makes another socket, which connects in place of this one.
+        """Return a function that connects a new socket to `address`, in place of this socket.
 
-        An executor's job cannot wait for the answer. It is unwound, which closes its own sockets,
-        and runs again when the answer has come.
+        An executor job cannot wait for the peer's answer. So the job is aborted, which closes its
+        own sockets, and runs again later. The new socket stays open in between.
         """
         port = self.port
 
@@ -337,9 +347,10 @@ class Socket(Options):
         return begin
 
     def end_dial(self) -> Socket | int:
-        """Return this socket from `prepare_dial`, or close it and return why it has failed.
+        """Return this socket if it has connected. Otherwise close it, and return an `errno` code.
 
-        The `errno` code EINPROGRESS means that no answer has come, which the job sees as a timeout.
+        The socket comes from `prepare_dial`. EINPROGRESS means that no answer has come, which the
+        job sees as a timeout.
         """
         is_refused = self.state == "broken" and self.error in (errno.ECONNREFUSED, errno.ETIMEDOUT)
         if not is_refused and self.state != "connecting":
@@ -357,7 +368,7 @@ class Socket(Options):
             self.kernel.streams[self.connection] = self
 
     def connect_ex(self, address: Address) -> int:
-        """Return an `errno` code or 0. As with a real socket, an unknown host still raises."""
+        """Connect, and return an `errno` code or 0. As on a real socket, an unknown host raises."""
         try:
             self.connect(address)
         except socket.gaierror:
@@ -388,7 +399,8 @@ class Socket(Options):
         data = self.inbox[0] if self.inbox else b""
         if len(data) > (window := self.receive_window()) and not self.kernel.is_former():
             size = min(size, bulk_read(len(data), int(window)))
-        # What arrived before a reset can be read. After the end of file, only a write sees one.
+        # Data that arrived before a reset can still be read. A reset that follows the end of file
+        # is reported only to a write.
         if size and not data and not self.has_eof:
             self._report_error()
             if self.state != "broken" and not self.has_stopped_reading:
@@ -423,7 +435,7 @@ class Socket(Options):
         return sum(map(len, self.inbox))
 
     def advertise_window(self) -> None:
-        """Tell the peer if it must wait, or need not any more.
+        """Send "window full" if unread data fills the window, and "window open" afterwards.
 
         `owes_window` says that the peer is waiting, so that each change is announced only once.
         """
@@ -436,8 +448,8 @@ class Socket(Options):
             self._transmit(Segment("window open"))
 
     def is_reading_bulk(self) -> bool:
-        """Return whether over two windows are unread, as only within a long transfer."""
-        # Only then does the inbox hold bytes.
+        """Return whether more than two windows of data are unread, which marks a long transfer."""
+        # The inbox holds bytes only for a stream that is not listening.
         is_stream = self.type == socket.SOCK_STREAM and self.state != "listening"
         is_bulk = is_stream and self.unread() > 2 * self.receive_window()
         return is_bulk and not self.kernel.is_former()
@@ -468,7 +480,7 @@ class Socket(Options):
         if flags & ~SEND_FLAGS or [*ancillary]:
             refuse("socket.send", "these flags, and ancillary data, are not modelled; omit them")
         data = b"".join(buffers)
-        if data == CLOSE_NOTIFY and self.has_sent_eof:  # of TLS within TLS
+        if data == CLOSE_NOTIFY and self.has_sent_eof:  # with nested TLS, a second notice
             return len(data)
         self._expect_reset()
         self._report_error()
@@ -495,7 +507,7 @@ class Socket(Options):
         return len(data)
 
     def _room(self) -> float:
-        """Return how many bytes would fill the window.
+        """Return how many more bytes may be written before the window is full.
 
         Another node's unread data cannot be seen from here, so only this step's writes count. The
         result is at least 1, since only `is_full` makes a writer wait.
@@ -526,7 +538,7 @@ class Socket(Options):
             kind = "last data"
             self.is_full = True
             if self.connection:
-                # To deliver each of the small writes that led here would take a step of its own.
+                # Otherwise each small write that has filled the window would take its own step.
                 self.kernel.merge_writes(self.connection)
         cut = self._choose_cut(
             len(data), is_first=not self.has_reopened, is_last=len(data) == length
@@ -543,16 +555,16 @@ class Socket(Options):
         return len(data)
 
     def _choose_cut(self, length: int, is_first: bool, is_last: bool) -> int:
-        """Return the length of the first part of a write, or 0 if it arrives whole.
+        """Choose where to split a write in two. Return the first part's length, or 0 for no split.
 
-        A write that takes several windows is cut only near its beginning or its end.
-
-        `is_first` and `is_last` say whether this piece has those. The search tries no cut, the
-        first few boundaries of segments, and one before the last byte. Each cut multiplies the
-        states, so a program gets only one (`has_split`), which the verdict states.
+        A long write is sent in pieces; `is_first` and `is_last` say whether this piece begins or
+        ends it. The search tries no split, the first few segment boundaries of the first piece, and
+        a split before the last byte of the last piece. Each split multiplies the states, so a
+        program gets only one (`has_split`), which the verdict states.
         """
         segment = self.kernel.sizes.tcp_segment
-        is_loopback = self.partner and segment == REAL_SIZES.tcp_segment  # its segments are larger
+        # Real loopback segments are large.
+        is_loopback = self.partner and segment == REAL_SIZES.tcp_segment
         if length <= segment or is_loopback or self.silent_peer or self.kernel.has_split:
             return 0
         if not (is_first or is_last) or self.kernel.is_former():
@@ -567,7 +579,7 @@ class Socket(Options):
         return cut
 
     def _send_datagram(self, data: bytes, address: Address | None) -> None:
-        """Send one datagram. Only a connected socket gets to hear that nobody listens."""
+        """Send one datagram. Only a connected socket is told if the destination port is closed."""
         if address is None:
             raise failure(errno.EDESTADDRREQ)
         if len(data) > MAX_DATAGRAM:
@@ -587,12 +599,15 @@ class Socket(Options):
             raise failure(errno.EACCES)
 
     def _expect_reset(self) -> None:
-        """Let a reset that is on its way arrive now, or later."""
+        """Break the connection if a pending reset arrives now. The search tries both cases."""
         if self.awaits == "reset" and may_happen("reset", "no reset yet"):
             self._break(errno.EPIPE)
 
     def _transmit(self, segment: Segment) -> None:
-        """Send a segment to the other end. For a silent peer, only a retransmission is modelled."""
+        """Send a segment to the other end. If the peer has silently given up, send a probe instead.
+
+        The probe stands for TCP's retransmissions, and ends in a reset or a timeout.
+        """
         if self.partner:
             self.partner.arrive(segment)
         elif self.connection:
@@ -613,11 +628,14 @@ class Socket(Options):
             self.has_stopped_reading = True
 
     def leave_notify_unread(self) -> None:
-        """Tell a peer that may be closing TLS that no answer is under way."""
+        """Tell the peer that its TLS "close notify", if it sent one, will not be answered soon."""
         self._transmit(Segment("notify unread"))
 
     def close(self) -> None:
-        """Close as Linux does: unread data, a zero linger time or a waiting client mean a reset."""
+        """Close the socket. As on Linux, unread data or a zero linger time resets the connection.
+
+        A listening socket resets the clients that it has not accepted yet.
+        """
         if self.kernel.sockets.pop(self.fd, None) is None:
             return
         if self.state == "listening":
@@ -632,27 +650,29 @@ class Socket(Options):
             self.partner.arrive(Segment("close"))
         elif self.connection:
             self.kernel.hang_up(self.connection)
-        self.kernel.release_port(self)  # so that the very next socket does not get it
-        # How a closed socket was used must not tell states apart.
+        self.kernel.release_port(self)  # so that the very next socket does not get this port
+        # Delete the other fields, so that a closed socket's history does not tell states apart.
         for name in vars(self).keys() - {"kernel", "family", "type", "proto", "timeout"}:
             delattr(self, name)
         self.state = "closed"
         self.inbox = []
 
     def arrive(self, segment: Segment) -> None:
-        """Apply a segment of this socket's connection."""
+        """Update this socket for a segment that has arrived on its connection."""
         kind = segment.kind
-        # The system closes the sockets of a process that dies, unless its machine dies too.
+        # The peer has crashed. Its operating system closes the socket, which shows here as either a
+        # reset or an end of file.
         if kind == "crash":
             kind = "reset" if may_happen("reset", END_OF_FILE) else "close"
         if kind == "silence" and self.sends_probes():  # unanswered probes reveal a partition
             kind = "timeout"
-        if isinstance(segment, Burst):  # too many joined writes to try each grouping
+        # All writes in flight at once, too many to try each grouping.
+        if isinstance(segment, Burst):
             self.kernel.assume(f"a read of {{}} gets at most {MAX_JOINED} writes, or all in flight")
         if kind in DATA and self.has_eof:
             return  # the peer's TLS has answered a close, and would have sent nothing more
         if kind in DATA:
-            # TCP keeps no boundaries, so join it to what is unread.
+            # TCP keeps no message boundaries, so append the data to the unread bytes.
             self.inbox[-1:] = [b"".join([*self.inbox[-1:], segment.data])]
             if kind == "last data":
                 self.owes_window = True
@@ -670,7 +690,8 @@ class Socket(Options):
             self.has_eof = True
         elif kind == "close notify":
             self.has_eof = True
-            if not self.has_tls and not self.has_sent_eof:  # answer in place of that layer
+            # No TLS layer will answer, so do it here.
+            if not self.has_tls and not self.has_sent_eof:
                 self._transmit(Segment("eof"))
         elif kind == "notify unread":
             if start_timer := vars(self).pop("on_unanswered", None):
@@ -679,7 +700,8 @@ class Socket(Options):
             self._break(errno.ETIMEDOUT)
         elif kind in ("reset", "disconnect"):
             self._break(errno.EPIPE if self.has_eof else errno.ECONNRESET)
-            # A server's handler may end with this error if the peer's own close has caused it.
+            # If the peer's own close has caused the error, a server's handler that ends with it
+            # does not fail the check.
             self.is_hang_up = segment.kind == "reset"
         else:  # "close", or "unwanted": our data has reached a socket that was closed
             self._disconnect()
@@ -690,7 +712,9 @@ class Socket(Options):
 
     def _reopen(self) -> None:
         """Allow writes again, since the peer has read enough."""
-        if self.is_full:  # "window full" may have crossed "last data", and each gets an answer
+        # The flag may be clear already: "window open" can come twice, if "window full" and "last
+        # data" have crossed.
+        if self.is_full:
             del self.is_full
             self.has_reopened = True  # lets the next write take more than one window
 
@@ -708,7 +732,7 @@ class Socket(Options):
         self.error = code
 
     def _disconnect(self) -> None:
-        """Cut the way to the other end, and forget flow control. Unread data stays."""
+        """Detach this socket from the other end, and reset flow control. Unread data stays."""
         for name in "peer_window", "is_full", "has_reopened", "owes_window":
             vars(self).pop(name, None)
         if self.partner:
@@ -721,7 +745,7 @@ class Socket(Options):
     # ---- shared parts ----------------------------------------------------------------------------
 
     def events(self) -> int:
-        """Return the selector's mask of what would not block. An error or an end is readable."""
+        """Return the selector events that are ready. An error or EOF counts as readable."""
         has_ended = self.has_eof or self.has_stopped_reading or self.state == "broken"
         is_readable = self.inbox or self.error or has_ended
         is_writable = self.state not in ("connecting", "listening") and not self.is_full
@@ -738,7 +762,7 @@ class Socket(Options):
         return self.kernel.resolver.numeric(host, self.family), port
 
     def _destination(self, address: Address) -> tuple[str, int]:
-        """As `_resolved`, for an address to which this socket is to send."""
+        """Return a destination's numeric host and port, or raise for the wrong IP version."""
         host, port = self._resolved(address)
         if not self.speaks(ip_version(host)):
             raise failure(errno.ENETUNREACH)
@@ -748,7 +772,10 @@ class Socket(Options):
         self.port = self.port or self.kernel.free_port(self.type)
 
     def _require_connected(self) -> None:
-        """Raise ENOTCONN unless connected. An end that is on its way may arrive first."""
+        """Raise ENOTCONN unless the socket is connected.
+
+        The search also tries that a pending reset or final acknowledgement arrives just before.
+        """
         self._require_open()
         self._expect_reset()
         # After an end of file in both directions, only the last acknowledgement is missing.
@@ -759,10 +786,10 @@ class Socket(Options):
             raise failure(errno.ENOTCONN)
 
     def _report_error(self) -> None:
-        """Raise the pending error, once.
+        """Raise the pending error, if any, and clear it.
 
-        One that the peer's close caused is marked. The loop does not count it as a failure if it
-        ends the server's handler of that connection.
+        If the peer's close has caused the error, the exception gets the attribute `is_hang_up`. A
+        server's handler that ends with such an exception does not fail the check.
         """
         if code := vars(self).pop("error", 0):
             error = failure(code)
@@ -774,10 +801,14 @@ class Socket(Options):
         return self.getblocking() and not flags & getattr(socket, "MSG_DONTWAIT", 0)
 
     def _wait(self, call: str, code: int = errno.EAGAIN, flags: int = 0) -> NoReturn:
-        """End a call that cannot finish now: raise `code`, or refuse a program that would block."""
+        """Raise the error `code` for a call that cannot finish now.
+
+        If the call would block instead, end the check with advice.
+        """
         if self._may_block(flags):
             advice = f"it blocks the event loop; use setblocking(False) and loop.sock_{call}"
-            if call == "connect":  # a library's own call, as in paho, can only be moved as a whole
+            # In a library such as paho, the user can only move the whole call.
+            if call == "connect":
                 advice += ", or make the call through asyncio.to_thread"
             refuse(f"socket.{call}", advice if RUNNING.job is None else JOB_WAITS)
         raise failure(code)

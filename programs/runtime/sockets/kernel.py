@@ -1,21 +1,20 @@
-"""The sockets of one node, between its event loop and the network.
+"""The simulated network stack of one program: it owns the sockets, and routes their packets.
 
-The loop expects a selector, and the network expects a node that sends and receives messages. The
-kernel is both. A dial opens a stream with three segments: "connect", "accept" (or "refuse") and
-"confirm". The server has no socket for it until the third.
+The program's event loop expects a selector, and the checker's network expects a node that sends and
+receives messages. A `Kernel` is both. Its messages are *segments*, whose `source` and `target` are
+ports. A *dial* opens a TCP stream with three segments: "connect", "accept" (or "refuse") and
+"confirm". The server makes its socket only at "confirm".
 
-* What a step sends waits in `outbox`, which is empty between steps. A `Send` travels on a link or
-  a connection, a `Post` outside any connection, and a `Close` ends a connection.
-* History must not tell equal states apart. So the lowest free descriptor and port are used, the
-  tables are sorted after each step, and an attribute is deleted when it returns to its default.
+* What a step sends waits in `outbox` until the step ends. A `Send` travels on a link or a
+  connection, a `Post` outside any connection, and a `Close` ends a connection.
+* Different histories should lead to equal states where possible. So the lowest free descriptor and
+  port are used, the tables are sorted after each step, and an attribute is deleted when it returns
+  to its default.
 
-A *connection* is (peer node, number). A segment's `source` and `target` are ports. A socket's
-`partner` is its other end within this node, and its `_break(code)` ends the connection with an
-error that a later call raises.
-
-`effects`, also in `CURRENT.value`, is the record of the running step, from which the checker takes
-the sends. `lasting("send")` marks one before or after which a crash may be tried. `may_happen` has
-the search try both answers, and `refuse` ends the check with an error.
+A *connection* is (peer node, number). A socket's `partner` is its other end, if that is in the same
+node. `effects`, also in `CURRENT.value`, records what the running step does. `lasting("send")`
+marks a send before or after which the search may crash the program. `may_happen` has the search try
+both answers, and `refuse` ends the check with an error.
 """
 
 from __future__ import annotations
@@ -67,12 +66,12 @@ CRASH_NOTICED = crash_noticed("{}", remedy="use partitions")
 ONE_SUBNET = "a broadcast or multicast of {} goes to every program, on any subnet or interface"
 ONE_HOP = "a broadcast or multicast of {} goes to every program in range, on any subnet"
 FIRST_PORT = 50_000
-ASSIGNED_PORTS = 1_000  # a higher one is a port that the program has chosen
-SEPARATE_WRITES = 2  # such as a header, before those that `merge_writes` joins
+ASSIGNED_PORTS = 1_000  # how many ports from FIRST_PORT on count as assigned by the kernel
+SEPARATE_WRITES = 2  # `merge_writes` leaves this many first writes, such as a header, unjoined
 
 
 def addressed(host: str, segment: Segment) -> Segment:
-    """Return a segment in the version of IP by which it reaches a numeric address.
+    """Return `segment`, marked as IPv6 if `host` is an IPv6 address.
 
     Until some program uses IPv6 (`is_dual_stack`), the model does not tell the versions apart.
     """
@@ -84,14 +83,15 @@ def addressed(host: str, segment: Segment) -> Segment:
 class Kernel(selectors._BaseSelectorImpl):
     """A node's sockets, and the selector of its loop."""
 
-    # The stubs of `selectors` omit these.
+    # The type stubs of `selectors` omit these two inherited attributes.
     _fd_to_key: dict[int, selectors.SelectorKey]  # the sockets that the loop watches
     _fileobj_lookup: Callable[[Any], int]  # returns a socket's descriptor
 
-    # An instance stores only what differs from these.
+    # These are defaults. An instance stores an attribute only if its value differs.
     sizes = REAL_SIZES
-    has_split = False  # whether a write has arrived in two parts, which only one may
-    closed_ports: tuple[tuple[int, int], ...] = ()  # (type, port), since a port was last assigned
+    has_split = False  # whether a write has been split in two; a program gets only one split
+    # Each (socket type, port) that was closed since a port of that type was last assigned.
+    closed_ports: tuple[tuple[int, int], ...] = ()
     probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way
     out_of_range: tuple[str, ...] = ()  # the programs to which this one is never linked
 
@@ -103,13 +103,14 @@ class Kernel(selectors._BaseSelectorImpl):
             self.out_of_range = unlinked
         # The user's `hosts` are known only after the program's `__init__`; `set_hosts` adds them.
         self.resolver = Resolver(name, network.programs or [name], {})
-        self.sockets: dict[int, Socket] = {}  # the open ones, by descriptor
+        self.sockets: dict[int, Socket] = {}  # the open sockets, by descriptor
         self.streams: dict[Connection, Socket] = {}
-        # By port, until the answer comes. That of a socket that has closed is None.
+        # The connecting sockets by port, until the answer comes. None if a socket closed meanwhile.
         self.dials: dict[int, Socket | None] = {}
         self.outbox: list[Send | Post | Close] = []
         self.woken: list[int] = []  # descriptors, in the order in which their input arrived
-        self.has_reset_in_flight = False  # whether the reminder that `flush` sends is on its way
+        # Whether a reset that `flush` has sent to this node itself has yet to arrive.
+        self.has_reset_in_flight = False
 
     def set_hosts(self, hosts: Mapping[str, str], effects: Effects) -> None:
         """Apply the setting `hosts`, such as {"db.example.com": "db"}. Refuse an unknown node."""
@@ -120,9 +121,10 @@ class Kernel(selectors._BaseSelectorImpl):
         self.resolver = Resolver(self.name, programs, hosts)
 
     def is_former(self) -> bool:
-        """Return whether this replays a trace of release 0.3, which real sockets could also take.
+        """Return whether a trace of release 0.3 is being replayed, which needs the older sockets.
 
-        No write was split then, no window filled, and no state had closed ports.
+        Those split no write, filled no window and kept no `closed_ports`. Real sockets could also
+        behave like that.
         """
         effects = CURRENT.value  # a finalizer may close a socket outside any step
         # Loading such a trace puts this key among the model's settings.
@@ -138,8 +140,8 @@ class Kernel(selectors._BaseSelectorImpl):
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         """Return the ready sockets, in the order in which their input arrived.
 
-        Those without new input follow by descriptor. This never waits: input comes only between
-        steps.
+        Sockets without new input come last, sorted by descriptor. This never waits, since input
+        comes only between steps.
         """
         keys = self._fd_to_key
         order = dict.fromkeys([*self.woken, *sorted(keys)]) if self.woken else sorted(keys)
@@ -152,10 +154,10 @@ class Kernel(selectors._BaseSelectorImpl):
         return any(map(self._ready_events, self._fd_to_key))
 
     def is_reading_bulk(self) -> bool:
-        """Return whether the loop is about to read a socket that has over two windows unread.
+        """Return whether the loop is about to read a socket that is in a long transfer.
 
-        It is then not paused for other inputs, since a pause at each read would multiply the
-        states.
+        That means more than two flow-control windows of unread data. The loop is then not paused
+        for other inputs, since a pause at each read would multiply the states.
         """
         return any(
             fd in self._fd_to_key and self._ready_events(fd) & selectors.EVENT_READ
@@ -169,14 +171,14 @@ class Kernel(selectors._BaseSelectorImpl):
 
     @override
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
-        """Watch a socket. Ours are numbered from `FIRST_FD`, so a lower descriptor is real."""
+        """Watch a socket. Refuse a real descriptor, which is any below `FIRST_FD`."""
         if self._fileobj_lookup(fileobj) < FIRST_FD:
             refuse("loop.add_reader", "real file descriptors are not modelled; use a socket")
         key: selectors.SelectorKey = super().register(fileobj, events, data)
         return key
 
     def outgoing_data(self) -> Iterator[bytes]:
-        """Yield the bytes that this step sends, which the clock searches for its readings."""
+        """Yield the bytes that this step sends, in which the clock looks for timestamps."""
         for send in self.outbox:
             if isinstance(send, Send):
                 yield send.message.data
@@ -185,10 +187,10 @@ class Kernel(selectors._BaseSelectorImpl):
 
     @staticmethod
     def send_all(outbox: list[Send | Post | Close], effects: Effects) -> None:
-        """Hand an outbox to the checker.
+        """Record each item of an outbox among the step's `effects`, where the checker finds it.
 
-        A `Send` goes the way of any node's message. A `Post` or a `Close` is a request to the
-        network itself, and is recorded as it is.
+        A `Send` is sent like any node's message. A `Post` or a `Close` is a request to the network
+        itself, and is appended unchanged.
         """
         for send in outbox:
             if isinstance(send, Send):
@@ -197,7 +199,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 effects.sends.append(send)
 
     def flush(self, effects: Effects) -> None:
-        """End a step: send the outbox, and forget the orders that cannot matter."""
+        """End a step: send the outbox, and sort the tables so that equivalent states are equal."""
         for sock in self.sockets.values():
             if sock.written:  # bytes count against the window only within one step
                 del sock.written
@@ -209,7 +211,8 @@ class Kernel(selectors._BaseSelectorImpl):
                 sock._transmit(Segment("probe"))
         is_reset_due = any(sock.awaits == "reset" for sock in self.sockets.values())
         if is_reset_due and not self.has_reset_in_flight:
-            # The connection is gone. A message to itself makes the reset come late, but surely.
+            # The connection is gone, so the node sends itself the reset. That message may be
+            # delayed, but is sure to arrive.
             self.has_reset_in_flight = True
             self.outbox.append(Send(self.name, Segment("unwanted")))
         self.send_all(self.outbox, effects)
@@ -229,11 +232,11 @@ class Kernel(selectors._BaseSelectorImpl):
         return [s for s in self.sockets.values() if port and (s.type, s.port) == (kind, port)]
 
     def free_port(self, kind: int) -> int:
-        """Assign a port, but none that was just closed. Older ones return, so states repeat.
+        """Return the lowest free port, skipping those closed since the last call for this `kind`.
 
-        `kind` is SOCK_STREAM or SOCK_DGRAM, whose ports are separate. Linux rarely reuses a port at
-        once, and a peer could take the new socket for the old. A dial keeps its port until it is
-        answered.
+        Linux rarely reuses a port at once, and a peer could mistake the new socket for the old one.
+        Ports that were closed earlier are reused, so that states repeat. `kind` is SOCK_STREAM or
+        SOCK_DGRAM, whose ports are separate. A dial keeps its port until it is answered.
         """
         used = {each.port for each in self.sockets.values() if each.type == kind}
         closed = vars(self).pop("closed_ports", ())
@@ -257,7 +260,7 @@ class Kernel(selectors._BaseSelectorImpl):
         return next((each for each in found if each.state == "listening"), None)
 
     def expects(self, datagram: Segment) -> bool:
-        """Return whether a socket has opened a datagram's port, and wants its group, if any."""
+        """Return whether some socket is bound to a datagram's port, and wants its group, if any."""
         sockets = self.bound(socket.SOCK_DGRAM, datagram.target)
         if isinstance(datagram, GroupDatagram):
             return any(wants_group(each, datagram.group) for each in sockets)
@@ -286,12 +289,15 @@ class Kernel(selectors._BaseSelectorImpl):
         if node == self.name:
             self._receive_datagram(node, host, datagram)
         elif node is not None:
-            # "undeliverable" is the kernel's own reply.
+            # "undeliverable" is the kernel's own reply, so no crash is tried around it.
             with UNWATCHED if datagram.kind == "undeliverable" else lasting("send"):
                 self._post_to_node(node, datagram)
 
     def post_to_group(self, sock: Socket, host: str, port: int, data: bytes) -> None:
-        """Send a copy to each program in range. This node's own arrives at once, and for sure."""
+        """Send a broadcast or multicast to each program in range.
+
+        This node's own copy arrives at once, and is never lost.
+        """
         group = spelling_of(host)
         datagram = GroupDatagram("datagram", data, sock.port, port, group)
         is_broadcast = not is_multicast(group)
@@ -316,10 +322,10 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def _post_to_node(self, node: str, datagram: Segment) -> None:
         effects: Any = CURRENT.value  # a finalizer may send outside any step
-        if effects and datagram.kind != "undeliverable":  # which is the kernel's own reply
+        if effects and datagram.kind != "undeliverable":  # the program does not send that kind
             self.assume("each datagram from {} that arrives is whole and undamaged")
-        # A node that has not been heard from might really not have started. Unless some execution
-        # shows that case, the verdict says that it was left out.
+        # In reality, a node that has not been heard from may not have started yet. Record the send,
+        # so that the verdict can say if no execution has covered that case.
         if effects and node not in COPIES.hold(effects.node).known_peers:
             COPIES.hold(effects.node).asked_peers.add(node)
             precision_of(effects).first_datagrams.add((self.name, node, datagram.destination))
@@ -329,12 +335,13 @@ class Kernel(selectors._BaseSelectorImpl):
     def emit(self, connection: Connection, segment: Segment) -> None:
         """Queue a segment on a connection, until the end of the step."""
         peer, number = connection
-        # The other kinds are the kernel's own, or tell the peer no more than a crash would.
+        # A crash is tried only around data. Other segments are the kernel's own, or tell the peer
+        # no more than a crash would.
         with lasting("send") if segment.kind in DATA else UNWATCHED:
             self.outbox.append(Send(peer, segment, number))
 
     def merge_writes(self, connection: Connection) -> None:
-        """Join the many small writes that have filled a window, each of which would be a step."""
+        """Join this step's small writes on a connection, to deliver them in one step."""
         writes = [
             (index, send.message.data)
             for index, send in enumerate(self.outbox)
@@ -346,22 +353,28 @@ class Kernel(selectors._BaseSelectorImpl):
             self.emit(connection, Segment("data", b"".join(merged.values())))
 
     def probe(self, peer: str) -> None:
-        """Retransmit to a node that has silently given up. One probe serves all its sockets."""
+        """Send a "probe", which stands for retransmissions, to a peer that has silently given up.
+
+        One probe serves all the sockets that are connected to that peer.
+        """
         if peer not in self.probed:
             self.probed = tuple(sorted([*self.probed, peer]))
             self.outbox.append(Post(peer, Segment("probe")))
 
     def reset(self, kind: Kind) -> Segment:
-        """Return a reset, which tells the network where it may cut off the data before it."""
+        """Return a reset segment that carries this node's `tcp_segment`.
+
+        The network needs that size, since a reset may cut off earlier data after its first segment.
+        """
         return Segment(kind, self._setting("tcp_segment"))
 
     def _handshake(self, segment: Segment, kind: Kind) -> Segment:
-        """Return a reply that tells the peer the window."""
+        """Return a handshake's reply, which tells the peer this node's `tcp_window`."""
         window = self._setting("tcp_window")
         return replace(segment.reply(kind), data=window)
 
     def _setting(self, name: str) -> bytes:
-        """Return one of the sizes as the data of a segment: nothing, unless the program sets it."""
+        """Encode the setting `name` of `sizes` as a segment's data; empty if it has its default."""
         size = getattr(self.sizes, name)
         return b"" if size == getattr(REAL_SIZES, name) else str(size).encode()
 
@@ -386,7 +399,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 f"gets the message {segment!r}, but a Program has only sockets;"
                 " send from another Program"
             )
-        if peer == self.name:  # only the reminder from `flush` comes this way
+        if peer == self.name:  # a node sends itself only the delayed reset of `flush`
             self._receive_reset()
         elif segment.kind in ("datagram", "connected datagram", "undeliverable"):
             host = self.resolver.address_of(peer, segment.ip_version)
@@ -401,17 +414,17 @@ class Kernel(selectors._BaseSelectorImpl):
             self._receive_on_stream((peer, number or 0), segment)
 
     def _receive_reset(self) -> None:
-        """Break each socket that has written to a closed peer. `flush` has sent this reminder."""
+        """Break each socket that has written to a closed peer, now that its reset has arrived."""
         self.has_reset_in_flight = False
         for sock in self.sockets.values():
             if sock.awaits == "reset":
                 sock._break(errno.EPIPE)
 
     def _receive_probe_answer(self, peer: str, answer: Segment) -> None:
-        """Break the sockets that retransmit to a peer: by a timeout, or else by its reset.
+        """End the connections that await a probe's answer from `peer`, with a timeout or a reset.
 
-        Their `silent_peer` gave up the connection during a partition. If that still lasts, the
-        probe was lost. Otherwise it has reached a node that no longer knows the connection.
+        The peer gave up those connections during a partition. If the partition still lasts, the
+        probe was lost, and they time out. Otherwise the peer no longer knows them, and resets them.
         """
         if others := tuple(each for each in vars(self).pop("probed") if each != peer):
             self.probed = others
@@ -423,7 +436,7 @@ class Kernel(selectors._BaseSelectorImpl):
         """Play the server in a handshake: answer "connect", or make a socket on "confirm"."""
         listener = self.listener(segment)
         is_first = segment.kind == "connect"
-        # If it closed after "accept", the client is connected and needs a reset.
+        # If the listener has closed after "accept", the client is connected and needs a reset.
         if listener is None:
             self.emit(connection, segment.reply("refuse") if is_first else Segment("reset"))
             self.outbox.append(Close(*connection))
@@ -436,7 +449,8 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def _admit(self, listener: Socket, host: str, port: int) -> Socket:
         """Queue a new connection for `accept`."""
-        # A real client would not reuse its port so soon, and servers tell clients apart by it.
+        # Give each connection a distinct peer port. A real client would not reuse its port so soon,
+        # and servers tell clients apart by their ports.
         taken = {each.peer for each in self.sockets.values() if each.port == listener.port}
         addresses = (with_port(listener.family, host, each) for each in count(port))
         sock = Socket(listener.family, listener.type, listener.proto)
@@ -450,7 +464,10 @@ class Kernel(selectors._BaseSelectorImpl):
         return sock
 
     def _receive_answer(self, connection: Connection, answer: Segment) -> None:
-        """Play the client in a handshake: confirm it, or fail. The socket may have closed since."""
+        """Handle the answer to a dial: confirm the connection, or give the socket an error.
+
+        The socket may have been closed in the meantime.
+        """
         sock = self.dials.pop(answer.target)
         if sock and answer.kind == "accept":
             sock.state = "connected"
@@ -467,11 +484,14 @@ class Kernel(selectors._BaseSelectorImpl):
             self.outbox.append(Close(*connection))
 
     def _assume_noticed(self, crashed: str) -> None:
-        """Only a machine that outlives its process closes connections and refuses dials."""
+        """Have the verdict state the assumption that peers notice the crashes of a node.
+
+        That holds only if the machine keeps running, to close connections and refuse new ones.
+        """
         precision_of(handler_effects("socket")).assume(crashed, CRASH_NOTICED)
 
     def _receive_on_stream(self, connection: Connection, segment: Segment) -> None:
-        """Hand a segment to its socket. Data for one that has closed is answered by a reset."""
+        """Hand a segment to its socket. If the socket has closed, answer data with a reset."""
         sock = self.streams.get(connection)
         if sock is None:
             if segment.kind in DATA:
@@ -486,14 +506,17 @@ class Kernel(selectors._BaseSelectorImpl):
         sock.arrive(segment)
 
     def _receive_datagram(self, peer: str, host: str, segment: Segment) -> None:
-        """Queue a datagram at its port. A connected socket takes only those of its peer.
+        """Queue a datagram at the sockets that should receive it.
 
-        If nobody takes one from a connected sender, "undeliverable" goes back, like ICMP's "port
-        unreachable". That may become the sender's ECONNREFUSED.
+        If no socket takes it and its sender is connected, reply "undeliverable", like ICMP's "port
+        unreachable". The sender may then get ECONNREFUSED.
         """
 
         def takes(sock: Socket) -> bool:
-            """An unconnected socket takes anyone's data, but never hears of an error."""
+            """Return whether a socket takes this segment.
+
+            A connected socket takes only its peer's. Any other takes all data, but no error.
+            """
             if sock.peer is None:
                 return segment.kind != "undeliverable"
             if is_dual_stack() and ip_version(sock.peer[0]) != segment.ip_version:
@@ -511,6 +534,6 @@ class Kernel(selectors._BaseSelectorImpl):
             if segment.kind != "undeliverable":
                 sender = sock.peer or with_port(sock.family, host, segment.source)
                 sock.inbox.append((segment.data, sender))
-            elif peer == self.name or may_happen("refused", "filtered"):  # as by many firewalls
+            elif peer == self.name or may_happen("refused", "filtered"):  # many firewalls drop ICMP
                 sock.error = errno.ECONNREFUSED
             self.woken.append(sock.fd)

@@ -1,4 +1,8 @@
-"""A program may set any option on a socket. All are stored, and those read here have an effect."""
+"""The options of a simulated socket: `setsockopt`, `getsockopt`, timeouts and multicast groups.
+
+Every option is stored, except multicast source filters, which are refused. Only a few, such as
+buffer sizes and SO_LINGER, have an effect.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +25,17 @@ LEAVES = (
     (socket.IPPROTO_IP, socket.IP_DROP_MEMBERSHIP),
     (socket.IPPROTO_IPV6, socket.IPV6_LEAVE_GROUP),
 )
-# By version of IP. Each is 1 by default. `socket` has no name for IP_MULTICAST_ALL and its twin.
+# The numbers of the multicast options, by version of IP. Each option is 1 by default. `socket` has
+# no names for IP_MULTICAST_ALL (49) and IPV6_MULTICAST_ALL (29).
 MULTICAST_OPTIONS = {
     4: {"loop": socket.IP_MULTICAST_LOOP, "hops": socket.IP_MULTICAST_TTL, "all": 49},
     6: {"loop": socket.IPV6_MULTICAST_LOOP, "hops": socket.IPV6_MULTICAST_HOPS, "all": 29},
 }
 LEVELS = {4: socket.IPPROTO_IP, 6: socket.IPPROTO_IPV6}
-# Linux's numbers from IP_UNBLOCK_SOURCE, or from MCAST_JOIN_GROUP, to MCAST_MSFILTER.
+# The options that are refused. These are Linux's numbers from IP_UNBLOCK_SOURCE (for IPv6, from
+# MCAST_JOIN_GROUP) to MCAST_MSFILTER.
 SOURCE_FILTERS = {socket.IPPROTO_IP: range(37, 49), socket.IPPROTO_IPV6: range(42, 49)}
-LEAST_BUFFERS = {socket.SO_SNDBUF: 4_608, socket.SO_RCVBUF: 2_304}  # what Linux rounds up to
+LEAST_BUFFERS = {socket.SO_SNDBUF: 4_608, socket.SO_RCVBUF: 2_304}  # Linux's minimum sizes
 
 
 def failure(code: int) -> OSError:
@@ -42,7 +48,7 @@ class Options(ConnectionState):
     It inherits `state`, such as "listening" or "closed", and `error`, a pending `errno` code.
     """
 
-    fd = -1  # once it is closed
+    fd = -1  # a closed socket has this default
     type: socket.SocketKind
     timeout: float | None = None
     options: tuple[tuple[tuple[int, int], Any], ...] = ()
@@ -71,7 +77,7 @@ class Options(ConnectionState):
         return False
 
     def setsockopt(self, level: int, option: int, value: Any, size: int = 0) -> None:
-        """Store an option; sorted, so that the order of the calls does not tell states apart."""
+        """Store an option. Sorting keeps the order of the calls out of the state."""
         self._require_open()
         if option in SOURCE_FILTERS.get(level, ()):
             advice = "this multicast option is not modelled; join with IP_ADD_MEMBERSHIP"
@@ -101,7 +107,7 @@ class Options(ConnectionState):
         self.memberships = tuple(sorted([*self.memberships, (group, interface)]))
 
     def _leave(self, group: str, interface: bytes) -> None:
-        """End one membership. The default interface may be any that the program has named."""
+        """Leave a multicast group on one interface. The default interface, b"", matches any."""
         for each in self.memberships:
             if each[0] == group and (each[1] == interface or not each[1] or not interface):
                 break
@@ -123,7 +129,7 @@ class Options(ConnectionState):
         return bool(self._number(getattr(socket, name, -1)))
 
     def getsockopt(self, level: int, option: int, size: int = 0) -> Any:
-        """Return what was set, or else a default: for most, 0 or `size` zero bytes."""
+        """Return an option's value, or else its default, which is mostly 0 or `size` zero bytes."""
         self._require_open()
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR):
             return vars(self).pop("error", 0)  # as on Linux, reading the error clears it
@@ -153,6 +159,6 @@ class Options(ConnectionState):
         return value if isinstance(value, int | None) else int.from_bytes(value[:4], sys.byteorder)
 
     def _buffer_size(self, option: int) -> float:
-        """Return the size that the program has asked for, which Linux doubles; see socket(7)."""
+        """Return twice the buffer size that was set, as Linux does (socket(7)), or infinity."""
         size = self._number(option)
         return inf if size is None else max(2 * size, LEAST_BUFFERS[option])

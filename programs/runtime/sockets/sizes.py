@@ -1,18 +1,19 @@
-"""TCP keeps neither the boundaries of writes nor unlimited data, but each byte cannot be a step.
+"""The sizes at which simulated TCP splits a write, or makes the sender wait.
 
-So the sizes are those of a real connection, below which nothing changes. Above them, a few cases
-stand for all.
+Real TCP may split data anywhere, but the search cannot try every byte. So a write is split only if
+it exceeds a real connection's segment, and then at a few representative places.
 
-Flow control needs no count of bytes in the state, which would never repeat. A sender stops when it
-has written a window within one step ("last data"), or when the receiver says that a window is
-unread ("window full"). It goes on once less than that is unread ("window open").
+The *window* is how many bytes may be unread. States hold no running count of bytes, which would
+never repeat. Instead a sender stops when it has written a window within one step ("last data"), or
+when the receiver says that a window is unread ("window full"). It goes on once less is unread
+("window open").
 """
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-MAX_CUT = 128  # a smaller segment gives a cut at each of its multiples up to this offset
+MAX_CUT = 128  # a write may be split at each multiple of a small segment size, up to this offset
 LOW_WATER = 16_384  # `drain` returns once its transport has no more than this many bytes left
 
 
@@ -32,10 +33,10 @@ def early_cuts(length: int, segment: int) -> list[int]:
 
 
 def bulk_write(length: int, window: int) -> int:
-    """Return how much of a long write to take, once the peer has read its beginning.
+    """Return how many bytes of a long write to accept, once the peer has read its beginning.
 
-    A round trip for each window would multiply the states by the length. So the middle travels in
-    a few parts. The end is held back, so the sender still waits if the peer stops reading.
+    A round trip for each window would multiply the states by the length. So the middle travels in a
+    few large parts. The end is held back, so the sender still waits if the peer stops reading.
     """
     # Hold back more than `LOW_WATER` if possible, or else `drain` would not wait for the rest.
     held_back = max(length // 16, LOW_WATER + 1, window) if length > LOW_WATER + 1 else window
@@ -43,5 +44,8 @@ def bulk_write(length: int, window: int) -> int:
 
 
 def bulk_read(unread: int, window: int) -> int:
-    """Return the most that one read gets. A reader that stops must not have had all at once."""
+    """Return the most bytes that one read gets.
+
+    A long transfer takes several reads, so that a reader can stop before it has everything.
+    """
     return max(window, unread // 8)

@@ -1,15 +1,16 @@
-"""Where a socket is in the life of its connection.
+"""The connection states of a simulated socket, and the transitions between them.
 
     new         -> listening   `listen`
     new         -> connecting  `connect` of a stream
-    new         -> connected   `connect` for datagrams; one that a listener or `socketpair` makes
+    new         -> connected   `connect` for UDP; or a listener or `socketpair` makes the socket
     connecting  -> connected   the server accepts
-    connecting  -> broken      it refuses, or does not answer
+    connecting  -> broken      the server refuses, or does not answer
     connected   -> broken      a reset, a timeout, or an end of file in both directions
     any         -> closed      `close`
 
-A stream stays "connected" when its peer closes or vanishes, because a real one learns of that only
-by writing. It then `awaits` the bad news. Each direction ends on its own, so those ends are flags.
+A stream stays "connected" when its peer closes or vanishes, because a real socket breaks only after
+it writes. `awaits` then names the answer that will break it. Reading and writing can end
+separately, so flags record those ends.
 """
 
 from typing import Literal
@@ -18,16 +19,18 @@ State = Literal["new", "listening", "connecting", "connected", "broken", "closed
 
 
 class ConnectionState:
-    """An instance stores only what differs from these defaults, which keeps a node's state small.
+    """The fields of a socket that describe its connection.
 
-    To return to a default, delete the attribute: one that is assigned makes another state.
+    An instance stores only the values that differ from these defaults, to keep states small. To
+    reset a field, delete it: assigning the default value would make a different state.
     """
 
     state: State = "new"
-    # After a write to a peer that has closed, or to one that is silent. Either breaks the socket.
+    # The segment that will break the socket after a write: a "reset" if the peer has closed, or a
+    # "probe answer" if the peer has silently given up.
     awaits: Literal["reset", "probe answer"] | None = None
     error = 0  # an `errno` code, which is reported once
-    is_hang_up = False  # that error is due to the peer's own close; see `hang_ups.py`
+    is_hang_up = False  # whether the peer's own close has caused `error`; see `hang_ups.py`
     has_eof = False  # the peer writes no more
     has_sent_eof = False
     has_stopped_reading = False

@@ -1,16 +1,16 @@
-"""TLS without encryption: a handshake sends nothing, and data passes as plain bytes.
+"""Simulate TLS for checked programs: a handshake sends nothing, and data passes as plain bytes.
 
-Real TLS would put random keys into every state, and OpenSSL's objects cannot be compared. So only
-the C object inside an `ssl.SSLObject` is replaced. The layers of asyncio and anyio above it run as
-usual. Nothing marks the bytes as TLS, so a stand-in for a server needs no certificate.
+Real TLS would put random keys into every state, and OpenSSL's objects cannot be compared. So the C
+object inside an `ssl.SSLObject` is replaced, while asyncio and anyio run as usual above it. Nothing
+marks the bytes as TLS, so a mock server needs no certificate.
 
-Closing is as in TLS: the closer sends a notice and waits for the peer's end, and data that comes
-first is an error. A socket without asyncio's TLS layer answers the notice itself, at once. asyncio
-gives up after 30 s, but the search may fire any timer early, so every close could then fail. That
-timer therefore runs only once the peer has left the notice unread.
+As in TLS, the side that closes sends a *notice* ("close notify") and waits for the peer to close
+too. Data that arrives meanwhile is an error. A socket without asyncio's TLS layer answers the
+notice at once. asyncio stops waiting after 30 s, but the search may fire any timer early, so every
+close could fail. That timer therefore starts only if the peer leaves the notice unread.
 
-What only a real handshake could tell, such as the peer's certificate, is refused. A user who knows
-the answer stubs the method of `ssl.SSLObject`.
+Asking for a result of the handshake, such as the peer's certificate, ends the check with an error.
+A user who knows the answer can stub that method of `ssl.SSLObject`.
 """
 
 from __future__ import annotations
@@ -51,9 +51,10 @@ UNWRAPS = (
 CLOSERS = {"asyncio.sslproto.SSLProtocol._do_shutdown", "anyio.streams.tls.TLSStream.aclose"}
 LATE_DATA = "APPLICATION_DATA_AFTER_CLOSE_NOTIFY"
 MAX_RECORD = 16_384  # a read returns at most one record; see RFC 8446, section 5.1
-# By name in `get_extra_info`, the methods that asyncio calls after every handshake, unasked.
+# asyncio calls these methods after every handshake, and stores the results under these keys for
+# `get_extra_info`.
 EXTRAS = {"peercert": "getpeercert", "cipher": "cipher"}
-UNKNOWN = "unknown without a handshake"  # what it gets from them
+UNKNOWN = "unknown without a handshake"  # the placeholder that asyncio gets from those methods
 REAL_BUFFER = ssl.MemoryBIO
 REAL_WRAP = ssl.SSLContext._wrap_bio  # type: ignore[attr-defined]
 REAL_END_HANDSHAKE = SSLProtocol._on_handshake_complete
@@ -108,7 +109,7 @@ def unanswerable(method: str) -> Callable[..., NoReturn]:
 
 
 def unknown(method: str) -> str:
-    """Refuse a call of this method of `ssl.SSLObject`, unless asyncio only stores the answer."""
+    """Return `UNKNOWN` to asyncio's own call of `method`. End the check for any other caller."""
     asker = sys._getframe(3)  # above the methods of `PlainSession` and `ssl.SSLObject`
     if asker.f_code is not REAL_END_HANDSHAKE.__code__:
         refuse_question(method)
@@ -118,9 +119,9 @@ def unknown(method: str) -> str:
 class PlainSession:
     """Stands for the C object to which each method of an `ssl.SSLObject` passes its call."""
 
-    session = None  # none can be resumed
+    session = None  # no session can be resumed
     session_reused = False
-    has_notified = False  # the peer, that it closes
+    has_notified = False  # whether this side has sent its "close notify"
 
     def __init__(
         self,
@@ -137,7 +138,7 @@ class PlainSession:
         self.server_hostname = server_hostname
 
     def read(self, size: int, buffer: Any = None) -> bytes | int:
-        """Return the next bytes or, given a buffer, their number. None come after the end."""
+        """Return the next bytes, or copy them to `buffer` and return their number; empty at EOF."""
         self.require_input()
         if buffer is None:
             return self.incoming.read(min(size, MAX_RECORD))
@@ -147,15 +148,15 @@ class PlainSession:
         return len(data)
 
     def require_input(self) -> None:
-        """Have the caller wait unless data or the end has come."""
-        if self.incoming.data.endswith(CLOSE_NOTIFY):  # it has not passed through a socket
+        """Raise `SSLWantReadError` unless data or the end of file has arrived."""
+        if self.incoming.data.endswith(CLOSE_NOTIFY):  # no socket has turned the notice into EOF
             self.incoming.data = self.incoming.data.removesuffix(CLOSE_NOTIFY)
             self.incoming.write_eof()
         if not self.incoming.pending and not self.incoming.eof:
             raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "The operation did not complete")
 
     def shutdown(self) -> None:
-        """Send the notice, and have the caller try again until the peer's end has come."""
+        """Send "close notify", and raise `SSLWantReadError` until the peer has closed too."""
         if not is_faithful():
             return
         effects = handler_effects("ssl")
@@ -191,7 +192,10 @@ class PlainSession:
     do_handshake = verify_client_post_handshake = compression = do_nothing
 
     def getpeercert(self, binary_form: bool = False) -> object:
-        """Without verification, a server asks for no certificate, and a client decodes none."""
+        """Return what Python returns if certificates are not verified. Any other answer is unknown.
+
+        Without verification, a server asks for no certificate, and a client decodes none.
+        """
         if self.context.verify_mode == ssl.CERT_NONE:
             if self.server_side:
                 return None
@@ -200,7 +204,10 @@ class PlainSession:
         return unknown("getpeercert")
 
     def selected_alpn_protocol(self) -> None:
-        """HTTP libraries ask on every connection, and fall back to HTTP/1.1."""
+        """Return None to a library, but end the check if the user's own code asks.
+
+        HTTP libraries ask on every connection, and fall back to HTTP/1.1.
+        """
         if origin_of(sys._getframe(2).f_globals) is Origin.USER:
             refuse_question("selected_alpn_protocol")
 
@@ -227,7 +234,7 @@ def begin_session(
     _node: object, context: ssl.SSLContext, incoming: Buffer, outgoing: Buffer, **options: Any
 ) -> PlainSession:
     """Stand in for the C part of `wrap_bio`."""
-    # This raises what the call would have raised, as for a server with a client's context.
+    # Call the real method only for its errors, such as for a server with a client's context.
     real = REAL_WRAP(context, REAL_BUFFER(), REAL_BUFFER(), **options)
     if real.server_side and context.sni_callback is not None:
         stop("has an sni_callback, which never runs as TLS passes as plain bytes; set it to None")
@@ -238,7 +245,7 @@ def begin_session(
 def load_cert_chain(
     _node: object, _context: object, certfile: Any, keyfile: Any = None, password: object = None
 ) -> None:
-    """Require only that the files exist. OpenSSL would not see those on the program's own disk."""
+    """Check only that the files exist, since OpenSSL cannot read the program's simulated disk."""
     assume_plain()
     os.stat(certfile)
     if keyfile is not None:
@@ -246,9 +253,9 @@ def load_cert_chain(
 
 
 class Extras(dict[str, object]):
-    """Holds asyncio's answers for `get_extra_info`, and refuses the unknown ones when asked.
+    """The dict behind `get_extra_info`. Reading an `UNKNOWN` value ends the check with an error.
 
-    A stub for that method would miss a property that calls it.
+    A stub for `get_extra_info` would not do, since stubs miss the calls that properties make.
     """
 
     @override
@@ -272,7 +279,10 @@ def socket_of(protocol: Any) -> Socket | None:
 
 
 def start_shutdown(_node: object, protocol: Any) -> None:
-    """Hold back the timer of a close that waits, unless the program has chosen its length."""
+    """Begin asyncio's TLS shutdown, but postpone its timeout until the peer ignores the notice.
+
+    A timeout that the program has changed from the default runs as usual.
+    """
     earlier = protocol._shutdown_timeout_handle
     REAL_START_SHUTDOWN(protocol)
     timer = protocol._shutdown_timeout_handle
@@ -283,14 +293,17 @@ def start_shutdown(_node: object, protocol: Any) -> None:
 
 
 def start_timer(protocol: Any) -> None:
-    if protocol._shutdown_timeout_handle is not None:  # it still waits
+    if protocol._shutdown_timeout_handle is not None:  # the shutdown still waits for the peer
         protocol._shutdown_timeout_handle = protocol._loop.call_later(
             SSL_SHUTDOWN_TIMEOUT, protocol._check_shutdown_timeout
         )
 
 
 def eof_received(_node: object, protocol: Any) -> bool | None:
-    """asyncio keeps the connection open, and does not answer, if reading is paused."""
+    """Run asyncio's `eof_received`, and tell the peer if its notice stays unanswered.
+
+    That happens if reading is paused: asyncio then keeps the connection open.
+    """
     stays_open: bool | None = REAL_EOF_RECEIVED(protocol)
     if stays_open and (sock := socket_of(protocol)) and is_faithful():
         sock.leave_notify_unread()
@@ -298,7 +311,7 @@ def eof_received(_node: object, protocol: Any) -> bool | None:
 
 
 def read_protocol(protocol: SSLProtocol) -> Iterable[object]:
-    """Leave out its 256 KiB of scratch space, which holds only bytes that were passed on."""
+    """Return an `SSLProtocol`'s state, without its 256 KiB buffer of already delivered bytes."""
     return [item for item in vars(protocol).items() if not item[0].startswith("_ssl_buffer")]
 
 

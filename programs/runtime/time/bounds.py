@@ -1,8 +1,8 @@
-"""Silence the timers that `clock_limit` and `dormant_timers` cut off.
+"""Keep a program's timers from firing if the settings `clock_limit` or `dormant_timers` say so.
 
-Housekeeping, such as a loop that counts its rounds, makes new states forever. Silencing its timers
-ends the search. That leaves out executions, and adds some that real time forbids, so the verdict
-must say if anything was cut off, and a trace if it relies on the silence.
+Background work, such as a loop that counts its rounds, makes new states forever. *Silencing* its
+timers lets the search end. That leaves out some executions, and adds others that real time forbids.
+So the verdict must say if a timer was silenced, and a trace must say if it relies on that.
 
 A silenced timer never fires, but stays in the state until it is cancelled.
 """
@@ -21,9 +21,9 @@ class ClockBounds:
     def __init__(self) -> None:
         self.settings = NO_BOUNDS
         self.end = math.inf  # the time at which `clock_limit` stops the clock
-        self.late: list[Timer] = []  # beyond the end
-        self.dormant: list[Timer] = []  # set within a function that `dormant_timers` names
-        self.overtaken: Timer | None = None  # for a trace: the first dormant one that became due
+        self.late: list[Timer] = []  # the timers with a deadline after `end`
+        self.dormant: list[Timer] = []  # the timers set within a function in `dormant_timers`
+        self.overtaken: Timer | None = None  # the first dormant timer that became due, for a trace
 
     def silence(self, timers: list[Timer]) -> list[Timer]:
         """Move the timers that are cut off to `dormant` or `late`, and return the others.
@@ -48,6 +48,6 @@ class ClockBounds:
             self.overtaken = next((t for t in self.dormant if t.deadline <= now), None)
 
     def compared(self, now: int) -> tuple[object, ...]:
-        """Return what tells states apart. The deadline of a timer that never fires does not."""
+        """Return this object's part of the state. It omits the deadlines of silenced timers."""
         silent = [tuple(timer.handle for timer in each) for each in (self.late, self.dormant)]
         return self.settings, None if self.end == math.inf else self.end - now, *silent

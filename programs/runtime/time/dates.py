@@ -1,8 +1,9 @@
-"""Recognize a date by its value, wherever it has travelled.
+"""Recognize values that come from a program's simulated wall clock, such as dates and timestamps.
 
-A `datetime`, its text and `int(time.time())` cannot report their uses as a stand-in does. They also
-pass through messages, files and databases. But every wall clock starts at `EPOCH`, so a date looks
-like little else. A value that is mistaken for one can only cause a warning.
+The checker warns if a program branches on a time that could really have been later. It cannot track
+a `datetime`, its text or `int(time.time())`, which may also pass through messages, files and
+databases. But every wall clock starts at `EPOCH`, in 2024, so such a *date* can be recognized by
+its value. A value that is mistaken for a date can only cause a warning.
 """
 
 from __future__ import annotations
@@ -17,18 +18,18 @@ from types import FunctionType, ModuleType
 
 from .timeline import EPOCH, SECOND, YEAR
 
-UNITS = (1, 1_000, 1_000_000, SECOND)  # of timestamps, in nanoseconds
+UNITS = (1, 1_000, 1_000_000, SECOND)  # the usual units of timestamps, in nanoseconds
 DATE_CLASSES = (date, time, struct_time)
 CONTAINERS = (tuple, list, dict, set, frozenset, deque)
-# A year beside EPOCH's, a time of day, or a timestamp.
+# Matches a year within one of EPOCH's year, a time of day, or a Unix timestamp.
 IN_TEXT = re.compile(r"(?<![\d.])(202[345](\d{4}|\d{10})?(?!\d)|\d\d:\d\d|1[67]\d{8})")
 NAMES = "Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec|GMT|UTC"
 ONLY_A_DATE = re.compile(rf"([-\d:.,+/_TZ ]|({NAMES})[a-z]*)+")
-MAX_DEPTH = 4  # as in a list of records, each with a tuple of fields
+MAX_DEPTH = 4  # enough nesting for a list of records, each with a tuple of fields
 
 
 def text_of(value: object) -> str:
-    """Return the characters of a string or of bytes, and none for any other value."""
+    """Return a string or bytes as a plain `str`, and "" for any other value."""
     if issubclass(type(value), str):
         return str.__str__(value)
     if type(value) is bytes or type(value) is bytearray:
@@ -37,7 +38,7 @@ def text_of(value: object) -> str:
 
 
 def is_timestamp(value: object) -> bool:
-    """Return whether this is a plain number within a year of the start, in any usual unit."""
+    """Return whether `value` is a plain number within a year of `EPOCH`, in any usual unit."""
     if type(value) is not int and type(value) is not float:
         return False
     return any(abs(value * unit - EPOCH) < YEAR for unit in UNITS)
@@ -51,7 +52,10 @@ def is_date(value: object) -> bool:
 
 
 def has_fields(value: object) -> bool:
-    """Return whether each part of this value is a part of a date, unlike those of a message."""
+    """Return whether `value` is a date object, or a text that contains nothing but a date.
+
+    Any attribute or slice of such a value is then a part of the date.
+    """
     if issubclass(type(value), DATE_CLASSES):
         return True
     return ONLY_A_DATE.fullmatch(text_of(value)) is not None and is_date(value)

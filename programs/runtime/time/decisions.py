@@ -1,15 +1,16 @@
-"""Notice when code decides by a date, as opposed to storing it or sending it.
+"""Detect code that branches on a date, as opposed to only storing or sending it.
 
-Most dates are a `created_at` that nothing compares. It does not matter to them that no time passes
-between timers. So once a program has made an inexact date, the search starts again, and watches the
-instructions of all programs and properties for a *decision*:
+In the model, no time passes between timers. So a date that is made after a message is *inexact*: it
+could really be later. That deserves a warning only if some code acts on the date, and most dates
+are a `created_at` that nothing compares. Once a program has made an inexact date, the search
+restarts, and traces the bytecode of all programs and properties for a *decision*:
 
 * two dates are compared or subtracted,
-* a date is a key, or is among the things that are sorted,
-* a part of a date is taken, which could no longer be recognized, as by `now.hour` or `t // 60`.
+* a date is used as a key, or is sorted,
+* a part of a date is extracted, as by `now.hour` or `t // 60`, and so can no longer be recognized.
 
-The first decision gives the warning, and ends the watch. What C code does with a date is not seen,
-apart from the functions that are named here, and SQL.
+The first decision gives the warning, and ends the tracing. What C code does with a date is not
+seen, except in SQL and in the functions that are listed here.
 """
 
 from __future__ import annotations
@@ -40,12 +41,12 @@ from .dates import DATE_CLASSES, UNITS, has_fields, holds_date, is_timestamp
 from .tracing import FrameWatch, tracing
 from .uses import LIBRARY, is_header, module_of, note_decision
 
-# These only format, parse or copy a date. SQLAlchemy leaves its decisions to SQL.
+# These modules only format, parse or copy a date. SQLAlchemy leaves its decisions to SQL.
 CONVERTERS = (
     *("json.", "email.", "gzip.", "_strptime.", "calendar.", "copy.", "dataclasses.", "re._"),
     *("sqlite3.", "sqlalchemy.", "importlib.", "_frozen_importlib", "wsgiref.handlers."),
 )
-# The result of these attributes is still a date, or has nothing of it.
+# These attributes of a date give either a recognizable date, or nothing about the time.
 KEEPING = {
     *("isoformat", "strftime", "ctime", "timestamp", "timetuple", "utctimetuple", "date", "time"),
     *("astimezone", "replace", "tzinfo", "tzname", "utcoffset", "dst", "fold", "__class__"),
@@ -54,10 +55,10 @@ KEEPING = {
 SHOWS_DATE = re.compile(r"%[YFTXcs]|%H:%M")
 SORTING = {"sorted", "sort", "min", "max", "heappush", "heapify", "heappushpop", "heapreplace"}
 SORTING |= {f"{name}_{side}" for name in ("bisect", "insort") for side in ("left", "right")}
-# These make keys of all the members of an argument. `Counter` calls the last one.
+# These functions hash every member of an argument. `Counter` calls `_count_elements`.
 HASHING = {"set", "frozenset", "fromkeys", "_count_elements"}
-MATCHING = {"search", "match", "fullmatch", "findall", "finditer", "split", "sub"}  # of a pattern
-# These compare their first argument with something, or take it apart.
+MATCHING = {"search", "match", "fullmatch", "findall", "finditer", "split", "sub"}  # regex methods
+# These functions compare their first argument with something, or take it apart.
 KEYED = {"get", "setdefault", "add", "pop", "remove", "discard", "index", "count", "hash", "divmod"}
 KEYED |= {"startswith", "endswith", "find", "lt", "le", "eq", "ne", "ge", "gt", "sub"}
 CALLS = {CALL, "CALL_KW", "CALL_FUNCTION_EX"}
@@ -87,7 +88,7 @@ def formats_field(argument: str, value: object, pattern: object) -> bool:
 
 
 def computes(symbol: str, left: object, right: object) -> bool:
-    """Return whether an operator gives something else than a shifted or rescaled date."""
+    """Return whether a binary operator is a decision. Shifting or rescaling a date is none."""
     operator = symbol.removesuffix("=")
     if operator == "[]":
         return subscripts(symbol, left, right)
@@ -99,8 +100,9 @@ def computes(symbol: str, left: object, right: object) -> bool:
     return not (is_unit and operator in ("*", "/", "//"))
 
 
-# By instruction: how many operands to read, and whether they make it a decision. The test first
-# gets the instruction's own argument, such as an attribute's name.
+# For each bytecode instruction: how many operands to read, and a function that says whether they
+# make a decision. The function gets the instruction's argument, such as an attribute's name, and
+# then the operands.
 TESTS: dict[str, tuple[int, Callable[..., bool]]] = {
     "COMPARE_OP": (2, compares_dates),
     "BINARY_OP": (2, computes),
@@ -111,7 +113,7 @@ TESTS: dict[str, tuple[int, Callable[..., bool]]] = {
     **dict.fromkeys(("BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"), (2, subscripts)),
     **dict.fromkeys(("LOAD_ATTR", "LOAD_METHOD", "UNPACK_SEQUENCE"), (1, takes_field)),
 }
-WITH_SPEC = 4  # in the argument of FORMAT_VALUE, before Python 3.13
+WITH_SPEC = 4  # the flag of FORMAT_VALUE that says it has a format spec, before Python 3.13
 
 
 def kind_of(instruction: dis.Instruction) -> str:
@@ -133,12 +135,12 @@ def is_watched(frame: FrameType) -> bool:
 
 
 class DecisionWatch:
-    """Watches one step, or one call of a property."""
+    """Looks for a decision by a date during one step, or one call of a property."""
 
     def __init__(self, precision: Precision) -> None:
         self.precision = precision
-        # The frames that are in a call of `sorted` or the like. None may stay once it has returned:
-        # it would keep its variables and its callers' alive, which a weak reference can tell.
+        # The frames that are currently calling `sorted` or the like. A frame is removed when it
+        # returns. Otherwise it would keep variables alive, which a weak reference could reveal.
         self.sorting: set[FrameType] = set()
 
     def watch_of(self, frame: FrameType) -> FrameWatch | None:
@@ -151,9 +153,9 @@ class DecisionWatch:
                 self.sorting.discard(frame)
                 if self.is_decision(frame, operands):
                     self.note(frame)
-            elif event == "return":  # also by an exception or an `await`
+            elif event == "return":  # an exception or an `await` also gives this event
                 self.sorting.discard(frame)
-                # The frame is that of a sort key, or of a generator that is being sorted.
+                # The returning frame is a sort key function, or a generator that is being sorted.
                 if frame.f_back in self.sorting and holds_date(argument):
                     self.note(frame)
 
@@ -166,7 +168,7 @@ class DecisionWatch:
             is_operator = instruction.opname == "BINARY_OP"
             argument = instruction.argrepr if is_operator else instruction.argval
             return test(argument, *operands.read(frame, count))
-        if instruction.opname == "CALL_FUNCTION_EX":  # `f(*values)` has them in one container
+        if instruction.opname == "CALL_FUNCTION_EX":  # `f(*values)` packs its arguments
             count = 1 - dis.stack_effect(instruction.opcode, instruction.arg)
         else:
             # Besides the arguments, there are the function, its `self`, and perhaps keywords.
@@ -187,7 +189,7 @@ class DecisionWatch:
         if name in SORTING or name in HASHING:
             self.sorting.add(frame)
             if any(type(each) in (FunctionType, MethodType, GeneratorType) for each in arguments):
-                return False  # their results are what is sorted
+                return False  # the results of the key or generator are sorted, and are seen later
             return any(holds_date(each, in_objects=name in SORTING) for each in (owner, *arguments))
         if not arguments:
             return False
@@ -204,7 +206,7 @@ class DecisionWatch:
 
 
 def watching_decisions(precision: Precision) -> AbstractContextManager[None]:
-    """Run a step or a property, and watch it if the model is known to have inexact dates."""
+    """Return a context manager that looks for decisions, if the model has inexact dates."""
     if not precision.watches_dates or precision.date_decision:
         return nullcontext()
     return decisions_traced(precision)

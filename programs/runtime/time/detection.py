@@ -1,14 +1,15 @@
-"""Notice when code tells a clock reading from a real number without calling any of its methods.
+"""Detect code that notices that a simulated clock returns an imitation of a number.
 
-There are two such ways: `type(t)`, and C code that tests the type and raises an error, which the
-program may catch. Both are watched from the moment that code outside asyncio has a reading.
+A *reading*, the result of `time.time()` or the like, is usually a *stand-in*: an object whose
+methods report how it is used. Code can tell it from a real number in two ways that call no method.
+One is `type(t)`. The other is C code that rejects it with an error, which the program may catch.
+Both are watched once code outside asyncio has a reading, through `sys.monitoring` or, on Python
+3.11, through `tracing`.
 
-Python 3.12 reports calls and errors through `sys.monitoring`. Python 3.11 needs `tracing`.
-
-If code may have noticed that a reading is a stand-in, the model could differ from a real run. So
+If code may have noticed a stand-in, the model could differ from a real run. So
 `clock.need_plainer()` restarts the search with readings that are more like real numbers, which is
-always safe but costs states. `INDIFFERENT` are the modules, such as asyncio and the checker, that
-are known not to care.
+always safe but costs states. `INDIFFERENT` lists the modules, such as asyncio and the checker, that
+are known to treat both alike.
 """
 
 from __future__ import annotations
@@ -33,7 +34,8 @@ from .tracing import FrameWatch, tracing
 from .uses import module_of
 
 NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")
-# C code raises these all the time, and not for the type of a number. Any other error may be.
+# C code often raises these errors, but never for the type of a number. Any other error might mean
+# that a stand-in was rejected.
 UNRELATED_ERRORS = (
     *(StopIteration, StopAsyncIteration, GeneratorExit, LookupError, AttributeError, NameError),
     *(OSError, EOFError, ImportError, UnicodeError, JSONDecodeError, ZeroDivisionError),
@@ -51,18 +53,17 @@ PASSING_ON = {
 
 
 class Watched(threading.local):
-    step: ExitStack | None = None  # ends the watch, if this thread runs a step that may need one
-    clock: Source | None = None  # once the watch has begun
+    step: ExitStack | None = None  # the `Watchable` of the step that this thread runs, if any
+    clock: Source | None = None  # the clock to notify, once the watch has begun
 
 
 WATCHED = Watched()
 
 
 class Watchable(ExitStack):
-    """Encloses a step, in which `watch` may be called.
+    """A context manager for one step, within which `watch` may be called.
 
-    Watching is slow, so it begins only on demand. The stack collects what must be undone at the
-    end.
+    Watching is slow, so it begins only on demand. Leaving this stack ends the watch.
     """
 
     @override
@@ -88,10 +89,10 @@ def watch(clock: Source) -> None:
 
 
 def may_be_rejection(error: BaseException, traceback: TracebackType | None) -> bool:
-    """Return whether an error may say that some code did not accept a reading.
+    """Return whether an error may mean that C code has rejected a stand-in for a number.
 
-    When in doubt, it may. Ruled out are errors whose kind or text shows another cause, and those
-    that come from a `raise` statement and not from C code.
+    In doubt, return True. An error is ruled out if its class or text shows another cause, or if it
+    comes from a `raise` statement.
     """
     if names_stand_in(error) or isinstance(error, TypeError):
         return True
@@ -144,9 +145,9 @@ def clock_tool() -> int | None:
 
 
 def prepare(frame: FrameType) -> None:
-    """Ask for the calls of a frame's code, before it first runs.
+    """Turn on call events for a frame's code, before that code first runs.
 
-    Events for calls are slow, so only code that mentions `type` gets them. Python 3.11 has no tool.
+    These events are slow, so only code that mentions `type` gets them. On Python 3.11, do nothing.
     """
     is_suspect = may_call_type(frame.f_code) and not module_of(frame).startswith(INDIFFERENT)
     if is_suspect and (tool := clock_tool()) is not None:
@@ -160,7 +161,7 @@ def on_call(code: CodeType, offset: int, function: object, argument: object) -> 
 
 
 def on_raise(code: CodeType, offset: int, error: BaseException) -> None:
-    """If an error may be due to a reading, start again with ones more like real numbers."""
+    """If a stand-in may have caused the error, restart the search with plainer readings."""
     if WATCHED.clock is None or module_of(sys._getframe(1)).startswith(INDIFFERENT):
         return
     if may_be_rejection(error, error.__traceback__):
@@ -184,7 +185,10 @@ def is_calling_type(frame: FrameType) -> bool:
 
 
 def frame_watch(clock: Source, frame: FrameType) -> FrameWatch | None:
-    """Look for `type(reading)` and for errors. No event of this version shows a class's call."""
+    """Return a tracer that looks for `type(reading)` and rejected readings in a frame, or None.
+
+    Python 3.11 has no event for a call of a class, so the tracer inspects instructions.
+    """
     if is_indifferent(frame.f_globals.get("__name__")):
         return None
 

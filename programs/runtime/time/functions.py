@@ -1,6 +1,7 @@
-"""The standard functions that tell the time, served from a program's clock.
+"""Stubs that make `time.time()`, `datetime.now()` and the like use a program's simulated clock.
 
-Each is a stub that returns a reading. To reveal that puts the absolute time into the state.
+The result, a *reading*, is usually an object that poses as a number and reports how it is used.
+`bare(revealed(t))` converts it to a real number, after which states must hold the absolute time.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from .timeline import SECOND
 from .uses import LIBRARY, module_of, note_decision
 
 CLOCKS = ("time", "monotonic", "perf_counter")
-# These read the clock unless they are given a time, after so many other arguments.
+# These functions read the clock unless they are given a time. Each value is the position of that
+# optional argument.
 CONVERSIONS = {"localtime": 0, "gmtime": 0, "ctime": 0, "asctime": 0, "strftime": 1}
 STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
 
@@ -45,10 +47,10 @@ def reader(name: str, unit: int) -> Callable[[Any], Any]:
 
 
 def deadline(program: Any, timer: Any) -> Any:
-    """Stand for `when()` of a timer or timeout, by which a reading leaves asyncio.
+    """Stand for `when()` of a timer or timeout: return its deadline, which is a clock reading.
 
-    If the caller is neither asyncio nor the checker, the clock must watch it from now on, just as
-    if it had read the time itself.
+    If the caller is neither asyncio nor the checker, the clock watches it from now on, just as if
+    it had read the time itself.
     """
     caller = sys._getframe(2)  # beyond the stub's dispatcher
     if not module_of(caller).startswith(LIBRARY):
@@ -64,7 +66,7 @@ def with_time(name: str, arguments: tuple[Any, ...], now: Callable[[], Any]) -> 
     position = CONVERSIONS[name]
     given = arguments[position:]
     if not given or (len(given) == 1 and given[0] is None):
-        # These two take a `struct_time`, and the others take seconds.
+        # `asctime` and `strftime` take a `struct_time`; the other functions take seconds.
         given = (localtime(now()) if name in ("asctime", "strftime") else now(),)
     return *arguments[:position], *map(bare, map(revealed, given))
 
@@ -75,11 +77,10 @@ def conversion(name: str) -> Callable[..., Any]:
 
     def convert(program: Any, *arguments: Any) -> Any:
         arguments = with_time(name, arguments, lambda: read(program, as_date=True))
-        # The guards, which watch a step for uses of the real clock, cannot see that this call is
-        # given a time. So they are paused.
+        # Pause the guards against the real clock: they cannot see that this call is given a time.
         effects: Any = CURRENT.value
         result = effects.unguarded(original, *arguments)
-        if name == "strftime" and not is_date(result):  # only a part of it, such as the hour
+        if name == "strftime" and not is_date(result):  # only a part of a date, such as the hour
             note_decision(program._loop.clock.precision, sys._getframe())
         return result
 
@@ -108,11 +109,14 @@ def today(kind: type[date], seconds: float) -> date:
 
 
 def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, Any, Any]:
-    """Return a class, the name of its method, the original, and one that reads a node's clock."""
+    """Return (class, method name, original, replacement) for a method such as `datetime.now`.
+
+    The replacement reads the simulated clock.
+    """
     original = vars(owner)[function.__name__]
 
     def method(kind: type, *arguments: Any, **options: Any) -> Any:
-        """Use the time of the running property, else of the running step, else the real one."""
+        """Use the clock of the running property or step, or else the real clock."""
         if (observer := current_observer()) and (seconds := observer.date()) is not None:
             return function(kind, seconds, *arguments, **options)
         program = getattr(CURRENT.value, "node", None)
@@ -123,5 +127,6 @@ def date_method(owner: type, function: Callable[..., Any]) -> tuple[type, str, A
     return owner, function.__name__, original, classmethod(method)
 
 
-# A subclass in place of these classes would miss each alias, and fail `isinstance` for old objects.
+# The methods are patched in the real classes. A substitute subclass would not reach existing
+# aliases, and existing objects would fail `isinstance`.
 DATE_METHODS = date_method(datetime, now), date_method(datetime, utcnow), date_method(date, today)

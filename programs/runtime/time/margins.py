@@ -1,8 +1,9 @@
-"""Measure how far each decision in the user's code is from going the other way.
+"""Measure how close each branch in the user's code is to going the other way.
 
-Counters and timestamps grow in every service, and most are only stored or sent. One that matters
-meets a *limit*, in a comparison, a remainder, a test for zero or a loop over a `range`. Its
-*margin* is what is left until then: 3 for `len(batch) >= 10` with seven items.
+A search uses this to notice a counter or timestamp that approaches a threshold. Such values grow in
+every service, but most are only stored or sent. A value that matters meets a *limit*: a comparison,
+a remainder, a test for zero or a loop over a `range`. The *margin* is the value's distance from
+that limit: 3 for `len(batch) >= 10` with seven items.
 """
 
 from __future__ import annotations
@@ -24,13 +25,13 @@ from .tracing import FrameWatch, tracing
 
 RANGE_ITERATOR = type(iter(range(0)))
 LARGEST = 1e30  # leaves out infinity, and the integers that no float can hold
-TRUTH_TESTS = ("IF_TRUE", "IF_FALSE", "_OR_POP", "TO_BOOL", "UNARY_NOT")  # ends of their names
+TRUTH_TESTS = ("IF_TRUE", "IF_FALSE", "_OR_POP", "TO_BOOL", "UNARY_NOT")  # opname suffixes
 
 
 class Limit(NamedTuple):
-    """One instruction of one node, as seen from one side."""
+    """An instruction at which a node tests a number, and the side from which the number comes."""
 
-    node: str  # for a property, the programs that it takes
+    node: str  # the node's name; for a property, the names of the programs that it takes
     place: str
     offset: int
     is_above: bool
@@ -38,7 +39,7 @@ class Limit(NamedTuple):
 
 class Margin(NamedTuple):
     size: float
-    may_be_count: bool  # unlike a float, a date or a timestamp
+    may_be_count: bool  # whether the value is an integer that is no timestamp
 
 
 class MarginWatch:
@@ -46,8 +47,8 @@ class MarginWatch:
 
     def __init__(self) -> None:
         self.least: dict[Limit, Margin] = {}
-        self.foreign_files: set[str] = set()  # most calls are there, and must be cheap
-        self.has_gaps = False  # as when a debugger has taken the trace function
+        self.foreign_files: set[str] = set()  # files without user code, cached to skip them quickly
+        self.has_gaps = False  # whether events were missed, as when a debugger took over tracing
 
     def give_up(self) -> None:
         self.has_gaps = True
@@ -57,7 +58,8 @@ class MarginWatch:
         if code.co_filename in self.foreign_files:
             return None
         if not is_users(frame):
-            if not code.co_filename.startswith("<"):  # generated code of any origin shares those
+            # User code may share a name such as "<string>".
+            if not code.co_filename.startswith("<"):
                 self.foreign_files.add(code.co_filename)
             return None
         if not (decisions := decisions_in(code, code.co_filename)):
@@ -79,7 +81,7 @@ MARGINS = PerThread[MarginWatch]()
 
 
 def watching_margins(node: str) -> AbstractContextManager[None]:
-    """Run a step or a property, and watch it if an execution has asked for that."""
+    """Return a context manager that measures margins in a step or property, if `MARGINS` is set."""
     if (watch := MARGINS.value) is None:
         return nullcontext()
     return tracing(partial(watch.watch_of, node), watch.give_up, has_begun=False)
@@ -87,7 +89,10 @@ def watching_margins(node: str) -> AbstractContextManager[None]:
 
 @lru_cache(maxsize=4096)
 def decisions_in(code: CodeType, _file: str) -> dict[int, tuple[str, Operands]]:
-    """Return them by offset, with their places. Code objects of two files can be equal."""
+    """Return the source location and operands of each instruction that tests a number, by offset.
+
+    `_file` only completes the cache key, since code objects from different files can be equal.
+    """
     lines = [line for line, *_ in code.co_positions()]
     found = operands_in(code, is_decision).items()
     return {offset: (location(code, lines[offset // 2]), operands) for offset, operands in found}
@@ -100,7 +105,7 @@ def is_decision(instruction: dis.Instruction) -> bool:
 
 
 def margin_of(frame: FrameType, operands: Operands) -> Margin | None:
-    """Return the margin with its sign. No code of the program runs."""
+    """Return the signed margin of the instruction about to run, or None. No program code runs."""
     name = operands.instruction.opname
     if name == "COMPARE_OP":
         return difference(*operands.read(frame, 2))

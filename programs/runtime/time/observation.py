@@ -1,15 +1,17 @@
-"""Tell a property the time, without changing the programs that it observes.
+"""Let a property read the simulated clocks of asyncio programs, without changing the programs.
 
-A property runs between steps, when no program is running. So the stack must say whose clock a call
-of `time.time()` means: in `a.lease.is_held()`, the method's `self` belongs to a, its *owner*. Code
-with no single owner, such as the body of `one_leader(a, b)`, needs clocks that move together.
+A property is a user's condition on states, and runs between steps, when no program is running. So
+the call stack must show whose clock `time.time()` means. In `a.lease.is_held()`, the method's
+`self` belongs to the program `a`, its *owner*. Code with no single owner, such as the body of
+`one_leader(a, b)`, needs clocks that move together.
 
-The property gets the same stand-ins as a program. They make states hold as much of the time as it
-uses, so two states that it could tell apart are never merged.
+Like a program, the property gets *stand-ins*: objects that pose as numbers and report how they are
+used. States then keep as much of the time as the property uses, so two states that it could tell
+apart are never merged.
 
-Here a `clock` is a program's `Readings`. `unit` is a reading's unit in
-nanoseconds, and `is_wall` tells the wall clock from the monotonic one. A `Net` is a property's view
-of all nodes.
+Here a `clock` is a program's `Readings`, and a *reading* is a time that it returns. `unit` is a
+reading's unit in nanoseconds, and `is_wall` tells the wall clock from the monotonic clock. A `Net`
+is a property's view of all nodes.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ from .stand_ins import CommonInstant, bare, revealed
 from .timeline import SECOND
 from .uses import Uses, module_of, place_of
 
-# The modules that only pass a call of the clock on.
+# The modules that only forward a call of a clock function.
 RELAYS = (
     "roamcheck.programs.runtime.time.",
     "roamcheck.programs.entropy.serving.",
@@ -54,11 +56,11 @@ NOT_SERVED = "a program has no such clock; use time.time or time.monotonic"
 
 
 class PropertyUses(Uses):
-    """Keeps a property's comparisons out of the program's warnings, and notes when they turn."""
+    """Records how close a property's comparisons of times are to changing, and never warns."""
 
     def __init__(self, readings: Readings, margins: set[float]) -> None:
         super().__init__(readings.name, readings.precision)
-        self.has_tick = True  # turns those warnings off
+        self.has_tick = True  # turns off the warnings that advise setting `tick`
         self.margins = margins
 
     @override
@@ -70,8 +72,8 @@ class ClockObservation:
     """One call of a property on `programs`, and what it does with their clocks.
 
     `shared` has the addresses of the objects from import time, which belong to no program.
-    `printed` caches, by instruction, whether a reading is only printed. `waits` shows clocks so
-    many nanoseconds ahead of their time.
+    `printed` caches, by instruction, whether a reading is only printed. `waits` has, by clock, the
+    nanoseconds to add to its readings.
     """
 
     def __init__(
@@ -88,18 +90,19 @@ class ClockObservation:
         self.waits = waits
         self.owners: dict[int, tuple[object, Any]] = {}  # by address: an object and its owner
         self.running_stubs: set[str] = set()  # a stub may call the function that it replaces
-        self.place = ""  # of the first reading
-        self.refusal = ""  # kept, since the property may catch the error
-        self.units: dict[Readings, set[int]] = {}  # of the readings of each clock
-        # For each comparison, how much more time would turn its outcome, in the reading's unit.
+        self.place = ""  # the source location of the first reading
+        self.refusal = ""  # the error's text, kept since the property may catch the error
+        self.units: dict[Readings, set[int]] = {}  # the units in which each clock was read
+        # For each comparison, how much more time would change its outcome, in the reading's unit.
         self.margins: set[float] = set()
-        self.has_plain_readings = False  # whose comparisons cannot be seen
+        self.has_plain_readings = False  # whether some reading was a real number, and so untracked
 
     def run(self, function: Callable[[], Any]) -> Any:
-        """Return `function()`. Its frame marks where the stack of the property begins.
+        """Call the property `function` with this object as its clock, and return the result.
 
-        Meanwhile the functions that tell the time find this object in `OBSERVING`. Reading changes
-        a clock's records, so those are put back: a property must leave its programs as they were.
+        The clock functions find this object in `OBSERVING`, and `callers` stops at this method's
+        frame. Reading a clock changes its counters, so they are restored afterwards: a property
+        must leave its programs as they were.
         """
         outer = OBSERVING.observer
         saved = [(clock, clock.calls, clock.latest, clock.uses) for clock in self.clocks]
@@ -117,7 +120,7 @@ class ClockObservation:
         """Answer a call of a function of the module `time`, such as "time.monotonic"."""
         if not (frames := self.callers()):
             return real(*arguments)
-        # If the user has replaced this function in the owner, the property sees that too.
+        # If the owner has a user's stub for this function, the property gets that stub too.
         stubbed = [program for program in self.programs if path in type(program).stubs]
         if stubbed and path not in self.running_stubs:
             if (owner := self.owner(frames)) is None:
@@ -132,7 +135,7 @@ class ClockObservation:
         return self.read_for(frames, unit=SECOND if kind == name else 1, is_wall=kind == "time")
 
     def call_stub(self, program: Any, path: str, arguments: tuple[Any, ...]) -> Any:
-        """Call the user's replacement for `path`. If that calls `path`, it gets the clock."""
+        """Call the user's stub for `path`. If the stub calls `path`, it gets the model's time."""
         self.begin_reading()
         self.running_stubs.add(path)
         try:
@@ -148,9 +151,10 @@ class ClockObservation:
         return float(bare(revealed(self.read_for(frames, SECOND, is_wall=True))))
 
     def loop(self) -> object:
-        """Return what stands for the running loop, or None if the caller gets the real one.
+        """Return the event loop that a property sees, or None if the caller gets the real loop.
 
-        This serves `asyncio.get_running_loop().time()`. With no single owner, `time` is all it has.
+        This serves `asyncio.get_running_loop().time()`. If no single program owns the calling code,
+        the result has only the method `time`.
         """
         if not (frames := self.callers()):
             return None
@@ -164,23 +168,27 @@ class ClockObservation:
         return self.read(readings_of(owner), unit, is_wall)
 
     def read_common(self, unit: int, is_wall: bool) -> Any:
-        """Return the time of all the programs. Only a state with the absolute time knows it."""
+        """Return the time that all programs share, or raise an error if they share none.
+
+        Unless states hold the absolute time, the result is a `CommonInstant` that means "now".
+        """
         if not self.clocks:
             self.refuse(NO_PROGRAM)
         if not self.clocks[0].precision.moves_clocks:
             self.refuse(NO_COMMON_CLOCK)
         if absolute := [clock for clock in self.clocks if clock.level >= ABSOLUTE]:
-            # A bound may have stopped some of them.
+            # A setting such as `clock_limit` may have stopped some clocks, so take the latest.
             latest = max(absolute, key=lambda clock: clock.time.now + clock.drift)
             return self.read(latest, unit, is_wall)
         # This stand-in means "now" on the clock of whichever reading it is compared with.
         return CommonInstant.of(self.read(self.clocks[0], unit, is_wall))
 
     def read(self, clock: Readings, unit: int, is_wall: bool) -> Any:
-        """Return what the program would read next, plus any wait that `waits` asks for.
+        """Return what the program would read next from `clock`, plus that clock's entry in `waits`.
 
-        Unlike the program's own reading, this does not make later ones a microsecond later. The
-        records tell the caller at which later times to try the property again.
+        Unlike a program's own reading, this does not add a microsecond to later readings. `units`
+        and `has_plain_readings` help the caller choose later times at which to check the property
+        again.
         """
         if clock not in self.clocks:
             self.refuse(NO_PROGRAM)
@@ -191,7 +199,7 @@ class ClockObservation:
             return clock.read(unit, is_wall, is_exact=True)
 
     def begin_reading(self) -> None:
-        """At the first reading, note its line, and divert the reports of comparisons to us."""
+        """At the first reading, note its line, and begin to collect comparisons in `margins`."""
         if not self.place:
             self.place = place_of(sys._getframe())
             for clock in self.clocks:
@@ -206,7 +214,8 @@ class ClockObservation:
     def callers(self) -> list[FrameType]:
         """Return the frames of the property's code, innermost first.
 
-        There are none if the time is for the checker, an import or output, which get the real one.
+        The list is empty if the caller should get the real time: it is the checker, an import, or
+        code that only prints the time.
         """
         frames: list[FrameType] = []
         frame: FrameType | None = sys._getframe(1)
@@ -226,9 +235,10 @@ class ClockObservation:
         return self.printed[key]
 
     def owner(self, frames: list[FrameType]) -> Any:
-        """Return the one program on which the innermost possible frame works, or else None.
+        """Return the program whose clock the calling code means, or None if that is ambiguous.
 
-        The body of a step property has one node twice, and means the time after the step.
+        The innermost frame that works on some program's objects decides. A property of steps gets
+        one node twice, before and after the step, and then the later clock is meant.
         """
         for frame in frames if len(self.programs) > 1 else ():
             values = subjects(frame)
@@ -250,7 +260,8 @@ class ClockObservation:
             if value is program or id(value) in map(id, vars(program).values()):
                 return program
         if id(value) not in self.owners:
-            # A program has thousands of parts, but the object is near the top of one of them.
+            # Walk all programs in lockstep: each has thousands of parts, but the object is usually
+            # near the top of its owner.
             rows = zip_longest(*map(reachable, self.programs))
             places = (place for row in rows for place, part in enumerate(row) if part is value)
             # The cache keeps the object alive, so that no other gets its address.
@@ -265,7 +276,7 @@ def readings_of(program: Any) -> Readings:
 
 @contextmanager
 def ahead(clock: Readings, wait: int) -> Iterator[None]:
-    """Show a clock `wait` nanoseconds later for a moment. No timer fires."""
+    """Set a clock forward by `wait` nanoseconds during the block. No timer fires."""
     now = clock.time.now
     try:
         clock.time.now += wait
@@ -277,7 +288,7 @@ def ahead(clock: Readings, wait: int) -> Iterator[None]:
 def is_relay(frame: FrameType) -> bool:
     """Return whether a frame asks for the time on behalf of its caller, as `formatdate` does."""
     module = module_of(frame)
-    if module.startswith(("asyncio.", "threading.", "queue.")):  # they time real waits
+    if module.startswith(("asyncio.", "threading.", "queue.")):  # these time real waits
         return False
     return module.startswith(RELAYS) or origin_of(frame.f_globals) is Origin.STANDARD
 
@@ -290,5 +301,5 @@ def subjects(frame: FrameType) -> list[object]:
     names = (*code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], *code.co_freevars)
     variables = frame.f_locals
     values = [variables.get(name) for name in (("self",) if "self" in names else names)]
-    # An empty tuple or frozenset may be one object for everybody, and so shows no owner.
+    # Python may share an empty tuple or frozenset among all programs, so it shows no owner.
     return [value for value in values if type(value) not in (tuple, frozenset) or value]

@@ -1,22 +1,25 @@
-"""Hand out readings, and learn what they reveal.
+"""Produce the values that a program gets from `time.time()`, and learn how states must keep them.
 
-Two states may count as equal only if the program cannot tell them apart by its readings. How much
-of the time a state holds for that is the node's *level*:
+Such a value is a *reading*. Two states may count as equal only if the program cannot tell them
+apart by its readings. The node's *level* says how much of the time a state holds:
 
-    RELATIVE  the age of each reading, up to `memory`; older ones are *forgotten*, and all equal
+    RELATIVE  the age of each reading, up to `memory`; older readings are *forgotten*, and all equal
     PHASE     also the fraction of the current second, for code that rounds up to whole seconds
     ABSOLUTE  the time itself; readings are subclasses of `float` and `int`
-    PLAIN     the same, but readings are real numbers, whose uses cannot be seen
+    PLAIN     the time itself; readings are real numbers, whose uses cannot be seen
 
-Below PLAIN a reading is a stand-in, which calls a `need_` method here if it is used in a way that
-the state does not determine. The need is noted in `precision`, which all copies of all nodes share,
-and the search starts again. So the level and the memory are fixed within one search, and only grow
-from one to the next. Times and durations are in nanoseconds.
+Below PLAIN, a reading is a *stand-in*, an object that poses as a number. If a use of it depends on
+more than the state holds, it calls a `need_` method here. The need is noted in the shared
+`precision`, and the search restarts. So the level and the memory are fixed within one search, and
+only grow from one search to the next. From ABSOLUTE on, each reading makes later readings a
+microsecond later, which is the *drift*.
 
-`time.now` starts at `EPOCH`, as does the wall clock. The monotonic clock then shows `UPTIME`. An
-`Instant` is the stand-in below ABSOLUTE, and `stamp` makes the one at that level.
-`bare(revealed(t))` turns either into a real number. A reading is *exact* if only the start and
-timers have led to it (`time.is_on_time`). After a message, a real clock could show any later time.
+Times and durations are in nanoseconds. `time.now` and the wall clock start at `EPOCH`, and the
+monotonic clock at `UPTIME`. The stand-in is an `Instant` below ABSOLUTE, and a result of `stamp` at
+ABSOLUTE. `bare(revealed(t))` turns either into a real number. A reading is *exact* if only the
+start and timers have led to it (`time.is_on_time`). After a message, a real clock could show any
+later time. A *common clock* is shared by all programs, in searches that make one execution at a
+time.
 """
 
 from __future__ import annotations
@@ -43,14 +46,16 @@ from .uses import LIBRARY, Uses, caller, is_harmless, module_of, place_of
 
 RELATIVE, PHASE, ABSOLUTE, PLAIN = range(4)
 MILLISECOND = 1_000 * MICROSECOND
-# Steps that read the absolute time while no timer fires. Later ones would make states forever.
+# How many steps may add drift while the time stands still. Without a limit, drift would make new
+# states forever.
 MAX_DRIFTING_STEPS = 20
-# These functions of asyncio turn a delay into a deadline. Each has the number of readings that
-# it takes from there to the timer. A deadline that the program supplies, as to `timeout_at`, has
-# readings beyond these, and rightly so: when it comes due reveals the time.
+# These functions of asyncio turn a delay into a deadline. Each value is the number of readings made
+# from that call until the timer is set; those do not count as uses of the time. A deadline that the
+# program supplies, as to `timeout_at`, does count, since the moment at which it fires reveals the
+# time.
 READINGS_OF_WAIT = {"BaseEventLoop.call_later": 2, "timeout": 3}
-# These note when a statement was compiled, only to log its age. Whether it is compiled depends on a
-# cache that all programs share, so such a reading must leave no mark on a clock.
+# These modules note when an SQL statement was compiled, only to log its age. Whether it is compiled
+# depends on a cache that all programs share, so their readings must not change a clock.
 STATEMENT_TIMERS = ("sqlalchemy.sql.compiler.", "sqlalchemy.engine.default.")
 
 
@@ -71,12 +76,18 @@ OBSERVING = Observing()
 
 
 def current_observer() -> Observer | None:
-    """Return the observer of the running property, unless a step is restoring a node for it."""
+    """Return the object that tells the running property the time, or None within a step.
+
+    A step can run during a property, to restore a node that the property reads.
+    """
     return OBSERVING.observer if CURRENT.value is None else None
 
 
 def may_fill_shared_cache(frame: FrameType) -> bool:
-    """Return whether a sealed package reads the clock here, which it may do only on first use."""
+    """Return whether `frame` is in a sealed package, which may read the clock only on first use.
+
+    A sealed package, such as SQLAlchemy, keeps caches that all programs share.
+    """
     effects: Any = CURRENT.value
     if effects is None or is_harmless(frame):
         return False
@@ -89,33 +100,35 @@ class Readings:
         self.precision = precision
         self.time = time
         self.uses = Uses(name, precision)  # warns of code that relies on an inexact reading
-        # What states hold. Without `limits` the search cannot restart, so they hold the time at
-        # once.
+        # How much of the time states hold. If `limits` is None, the search cannot restart, so they
+        # hold the absolute time from the beginning.
         self.level = ABSOLUTE if precision.limits is None else self.limit("level")
-        if precision.has_common_clock:  # single executions gain nothing from equal states
+        if precision.has_common_clock:  # a single execution gains nothing from merging states
             self.level = PLAIN
         self.memory = self.limit("memory")
         self.reach: float = YEAR  # readings that lie further ahead all count as equal
-        self.tells_kinds = bool(self.limit("kinds"))  # wall clock or monotonic
-        self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE  # of the calls
-        # What has been handed out.
+        self.tells_kinds = bool(self.limit("kinds"))  # whether states say which clock was read
+        # Whether states hold the order in which readings were made.
+        self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE
+        # These fields record the readings made so far.
         self.calls = 0  # numbers the readings, which breaks ties between equal times
-        self.waiting_calls = 0  # those of them that have only served to wait for some duration
-        self.absolute_uses = 0  # of the time without a reading, as in a UUID or a file's date
-        self.latest = EPOCH  # of the readings, and the deadlines computed from them
+        self.waiting_calls = 0  # how many readings have only turned a delay into a deadline
+        self.absolute_uses = 0  # counts uses of the absolute time, as in a UUID or a file's date
+        self.latest = EPOCH  # the latest of all readings and the deadlines computed from them
         self.is_exposed = False  # whether code outside asyncio has got a stand-in
-        self.found: set[Moment] | None = None  # during `rank_readings`
-        self.is_patient = False  # if so, the user has said that no delay shows on this clock
+        self.found: set[Moment] | None = None  # collects a state's readings during `rank_readings`
+        self.is_patient = False  # the setting `patient`: no delay shows on this clock
         self.dormant_functions: tuple[str, ...] = ()  # the setting `dormant_timers`
         # With the absolute time, each reading adds a microsecond to all later ones.
         self.drift = 0
-        self.drifting_steps = 0  # since the time has moved
-        self.has_drifted = False  # in this step
+        self.drifting_steps = 0  # the steps that have added drift since the time last moved
+        self.has_drifted = False  # whether this step has added drift
 
     def may_be_read(self) -> bool:
-        """Return whether the program may hold a reading. At PLAIN, some execution has made one.
+        """Return whether the program may hold a reading of this clock.
 
-        On a common clock, that level says nothing. There, the first reading begins the drift.
+        At the level PLAIN, assume so, since some execution has made one. A common clock is always
+        at PLAIN, so there the drift shows whether the clock has been read.
         """
         if self.precision.has_common_clock:
             return self.drift > 0
@@ -126,7 +139,7 @@ class Readings:
         return self.drift, self.calls - self.waiting_calls, self.absolute_uses
 
     def phase(self) -> int | None:
-        """Return the fraction of the current second, if states hold just that of the time."""
+        """Return the fraction of the current second at the level PHASE, and otherwise None."""
         return self.time.now % SECOND if self.level == PHASE else None
 
     def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
@@ -145,10 +158,11 @@ class Readings:
         return stamp(self, moment, number, unit) if self.has_stand_ins else number
 
     def new_moment(self, is_wall: bool = False, is_exact: bool = False) -> Moment:
-        """Record one call of the clock: its number, and its era unless its time is exact.
+        """Return a `Moment` for a new call of the clock, with its serial number and its era.
 
-        The era changes with each input that could have come later, such as a message. So the time
-        between two readings is exact only if their eras are equal.
+        The *era* changes with each input that could have come later, such as a message. So the time
+        between two readings is exact only if their eras are equal. An exact reading has the era
+        None.
         """
         self.calls += 1
         # `delays` counts restarts and executor jobs, which may also take any time.
@@ -158,22 +172,22 @@ class Readings:
     def read_for(
         self, frame: FrameType, unit: int = SECOND, is_wall: bool = False, as_date: bool = False
     ) -> Any:
-        """Return the time to the code in this frame. For a date, it is a plain number.
+        """Return a reading for the code in `frame`. With `as_date`, it is a real number.
 
         What asyncio does with a reading is known. Any other code is watched from now on, and `uses`
-        warns if it relies on a time that could really have been later.
+        warns if that code relies on a time that could really have been later.
         """
         if (observer := current_observer()) is not None:  # a property calls `loop.time()`
             return observer.read(self, unit, is_wall)
         module = module_of(frame)
-        if module.startswith("logging."):  # a record's time influences nothing
+        if module.startswith("logging."):  # a log record's time influences nothing
             return in_unit(EPOCH, unit)
         if module in STATEMENT_TIMERS and is_faithful():
             return in_unit(EPOCH, unit)
         if module.startswith(LIBRARY) and not as_date:
             self.waiting_calls += READINGS_OF_WAIT.get(frame.f_code.co_qualname, 0)
             return self.read(unit, is_wall)
-        # Code whose timers the user has silenced needs no warning either.
+        # A reading in one of the `dormant_timers` functions counts as exact, to avoid a warning.
         is_exact = self.time.is_on_time or self.is_dormant(frame)
         reading = self.read(unit, is_wall, is_exact)
         self.hand_out(is_wall)
@@ -181,9 +195,10 @@ class Readings:
             self.precision.sealed_readings += 1
         if self.precision.has_common_clock and not self.is_patient and not is_harmless(frame):
             self.precision.reading_count += 1
-        if as_date or not self.has_stand_ins:  # what becomes of it cannot be seen
+        if as_date or not self.has_stand_ins:  # the uses of a real number cannot be seen
             if is_wall:
-                self.uses.assume_wall_clock()  # the verdict says that it is never set back
+                # The verdict assumes that this clock is never set back.
+                self.uses.assume_wall_clock()
             if not is_exact:
                 self.uses.converted(frame, self.time.now if is_wall else None)
             return bare(revealed(reading))
@@ -194,17 +209,18 @@ class Readings:
         return reading
 
     def hand_out(self, is_wall: bool) -> None:
-        """Note that code outside asyncio gets a reading.
+        """Note that code outside asyncio gets a reading, and add drift if states hold the time.
 
-        Real clocks never stand still. With the absolute time, the next reading is therefore a
-        microsecond later, but only for some steps, since each such drift makes a new state.
+        Real clocks never stand still, so the next reading is a microsecond later. Each drift makes
+        a new state, so drift stops after `MAX_DRIFTING_STEPS` steps in which the time has not
+        moved.
         """
         self.expose()
         self.precision.clock_readers.add(self.name)
         if self.level < ABSOLUTE:
             kinds = self.precision.kinds_read.setdefault(self.name, set())
             kinds.add(is_wall)
-            # One variable may now hold a time of either clock, so states must say of which.
+            # A variable may now hold a wall-clock or a monotonic time, so states must say which.
             if len(kinds) == 2:
                 self.need("kinds", 1)
         elif self.drifting_steps < MAX_DRIFTING_STEPS:
@@ -217,10 +233,10 @@ class Readings:
             self.precision.assume(self.name, text)
 
     def reading_after(self, delay: Any) -> tuple[Any, int] | None:
-        """Return `read() + delay` and its deadline, if that is an ordinary time in the future.
+        """Return `read() + delay` and its deadline in nanoseconds, as a fast path for `call_later`.
 
-        This is a fast path for `call_later`. None sends the caller the general way, as is needed
-        for an unusual delay, with the absolute time, and in an audit.
+        Return None if the caller must compute the sum itself: for an unusual delay, if states hold
+        the absolute time, or in an audit.
         """
         is_ordinary = type(delay) in (int, float) and 0.001 <= delay < YEAR / SECOND
         if not is_ordinary or self.level >= ABSOLUTE or self.precision.number is not None:
@@ -232,42 +248,42 @@ class Readings:
     def deadline_of(self, when: Any) -> float:
         """Return the value of `now` at which a timer is due. `when` is on the monotonic clock."""
         if type(when) is Instant and when.clock is self and when.unit == SECOND:
-            # `exact` has states hold its distance from now. A time of the wall clock that is passed
-            # by mistake lies decades ahead, as in a real loop.
+            # `exact()` makes states hold the deadline's distance from now. A wall-clock time that
+            # is passed by mistake lies decades ahead, as in a real loop.
             return when.exact() if not when.moment.is_wall else when.value + EPOCH - UPTIME
         # Infinity, NaN, or a time that no clock reaches.
         if not (seconds := bare(revealed(when))) * SECOND < LATEST:
             return math.inf
         wait = nanoseconds(seconds) - UPTIME + EPOCH - self.time.now - self.drift
-        # A wait that is computed from readings has some of their drift, which no tick would divide.
+        # A delay computed from readings includes some drift, so no tick would divide it. Round it
+        # to milliseconds if the drift explains the difference.
         rounded = round(wait / MILLISECOND) * MILLISECOND
         if rounded > 0 and abs(wait - rounded) <= self.drift:
             wait = rounded
         return self.time.now + max(wait, MICROSECOND)
 
     def catch_up(self, deadlines: Iterable[float]) -> None:
-        """Drift up to these monotonic times, so that no timer with a rounded wait seems early."""
+        """Raise the drift until the clock shows these deadlines, so that no timer seems early."""
         latest = max(nanoseconds(bare(deadline)) for deadline in deadlines)
         self.drift = max(self.drift, latest - UPTIME + EPOCH - self.time.now)
 
     def finish_step(self, node: Node, effects: Effects) -> None:
-        """Bring what a state holds of the readings up to date, before the node is compared."""
+        """End a step: count it if it added drift, and rank the readings if their order matters."""
         self.drifting_steps += self.has_drifted
         self.has_drifted = False
         if self.tells_order:
             self.rank_readings(node, effects)
 
     def rank_readings(self, node: Node, effects: Effects) -> None:
-        """Number the readings that the state still has, in the order in which they were made.
+        """Give each reading that the node still holds a rank, in the order in which they were made.
 
-        Ranks repeat, unlike the count of calls. Freezing visits all of the node, and each reading
-        that it meets adds itself to `found`.
+        States hold ranks because the count of calls would never repeat. `freeze` serves only to
+        visit the whole node: each reading that it meets adds itself to `found`.
         """
         found: set[Any] = set()
         self.found = found
         try:
-            # The frozen copy is not needed. The guards, which watch the program's calls, are
-            # paused.
+            # Pause the guards, which must see only the program's own calls.
             effects.unguarded(lambda: freeze(node, effects.references, lenient=True))
         finally:
             self.found = None
@@ -275,7 +291,7 @@ class Readings:
             moment.rank = rank
 
     def is_dormant(self, frame: FrameType) -> bool:
-        """Return whether this code is housekeeping whose timers the user has silenced."""
+        """Return whether `frame` runs within a function that the setting `dormant_timers` names."""
         names = self.dormant_functions
         return bool(names) and is_any_named(running_functions(frame), names)
 
@@ -293,12 +309,12 @@ class Readings:
     # ---- remembering more ------------------------------------------------------------------------
 
     def limit(self, setting: ClockSetting) -> int:
-        """Return how much of something this node has needed in earlier searches; at first 0."""
+        """Return the value of `setting` that this node has needed in earlier searches, or 0."""
         return (self.precision.limits or {}).get((self.name, setting), 0)
 
     def need(self, setting: ClockSetting, limit: int) -> None:
-        """Have the search start again after this step, if its limit is lower than this."""
-        if not self.precision.has_common_clock:  # or else states hold everything
+        """Restart the search after this step if `setting` is now lower than `limit`."""
+        if not self.precision.has_common_clock:  # with a common clock, states hold everything
             self.precision.need((self.name, setting), limit)
 
     def need_memory(self, more: float) -> None:
@@ -328,7 +344,7 @@ class Readings:
             self.precision.reasons[self.name] = place_of(sys._getframe(1))
 
     def need_plainer(self) -> None:
-        """Have readings be more like real floats, since code may have told them apart."""
+        """Raise the level, since code may have told a stand-in from a real number."""
         if self.level < ABSOLUTE:
             self.need_absolute()
         else:
@@ -339,7 +355,7 @@ class Readings:
 
         With `latency`, time passes in whole ticks, which could otherwise skip the deciding moment.
         """
-        # What asyncio adds becomes a timer, and counts as one.
+        # Skip asyncio's own sums: they become timers, whose durations are taken into account.
         may_matter = self.precision.tick is not None and abs(duration) <= self.time.horizon
         if may_matter and not module_of(caller()).startswith(LIBRARY):
             self.need_tick(abs(duration))

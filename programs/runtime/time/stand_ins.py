@@ -1,26 +1,27 @@
-"""Clock readings that know what a program does with them.
+"""Objects that `time.time()` returns in place of floats, to see what a program does with the time.
 
-States are compared without the absolute time, so that a periodic program has finitely many. An
-`Instant` counts by its distance from now, and all that are older than the clock's memory count as
-equal. That is sound only while nothing depends on the rest. So each operation gives the exact
-result, and tells the clock if the compared part does not determine it. The search then starts
-again, and remembers more.
+States are compared without the absolute time, so that a periodic program has finitely many. A state
+holds a *reading* (an `Instant`) as its distance from now. Readings older than `clock.memory` are
+*forgotten*: they all count as equal. That is sound only while the program depends on nothing more.
+So each operation gives the exact result, and tells the clock if the state does not determine that
+result. The search then restarts, with states that hold more. To *reveal* a reading is to return its
+plain number, so states must hold all that the number depends on.
 
-A reading is not a `float`, because C code reads the value of a subclass without calling any method:
-`struct.pack`, `"%f" % t` and `json.dumps` would go unnoticed. On any other object it has to call
-`__float__` or `__index__`, or ask for its `__class__`, or else reject it, which `detection.py`
-notices. Once the absolute time is compared, the clock returns floats.
+An `Instant` is not a `float`, because C code such as `struct.pack` or `json.dumps` reads a float's
+subclass without calling any method. On any other object, C code must call a method or reject the
+object, which `detection.py` notices. Once states hold the absolute time, readings are subclasses of
+`float` and `int` (`Followed`).
 
-Real clocks never stand still, so `now - sent > 5` is true after `sleep(5)`. Adding that instant to
-the time would make every round of a loop a new state. So it only breaks ties: of two equal numbers,
+Real clocks never stand still, so `now - sent > 5` is true after `sleep(5)`. Adding a tiny delay
+would make every round of a loop a new state. So the delay only breaks ties: of two equal numbers,
 the one from the later reading is the greater.
 
-* To *reveal* a reading is to hand out its plain number, after which states must hold all that this
-  depends on.
 * The model's clock stands still between timers, but a message may really arrive at any moment. A
-  number is *inexact* if that would change it. `clock.uses` warns if the program relies on one.
-* `clock.time.now` is in nanoseconds, and starts at `EPOCH`. The wall clock then shows `EPOCH`, and
-  the monotonic one `UPTIME`. Every reading lies between half of that *origin* and `LATEST`.
+  number is *inexact* if that would change it, and its `Slack` says how. `clock.uses` warns if the
+  program relies on an inexact number.
+* `clock.time.now` is in nanoseconds, and starts at `EPOCH`. A clock's *origin* is what it shows
+  then: `EPOCH` for the wall clock, and `UPTIME` for the monotonic clock. Every reading lies between
+  half of its origin and `LATEST`.
 * `caller()` is the frame that uses a reading. Uses by the `CHECKER`'s own modules do not count.
 """
 
@@ -47,30 +48,33 @@ Comparison = Callable[[Any, Any], bool]
 
 
 class Source(Protocol):
-    """What hands out readings. Each `need_` method restarts the search, if states hold less."""
+    """The clock that makes readings. Each `need_` method asks for states with more detail."""
 
     time: Timeline
-    memory: int  # the greatest age that is compared
+    memory: int  # the greatest age of a reading that states tell apart
     reach: float  # readings that lie further ahead are not compared
 
-    latest: int  # of all instants so far
+    latest: int  # the latest time of any `Instant` so far
     uses: Uses
     tells_kinds: bool  # whether states say which readings are of the wall clock
-    found: set[Moment] | None  # while the readings in a state are being collected
+    found: set[Moment] | None  # set only while the readings in a state are being collected
 
-    def phase(self) -> int | None: ...  # the fraction of the second, if states hold just that
+    def phase(self) -> int | None: ...  # the fraction of the current second, if states hold it
     def new_moment(self, is_wall: bool) -> Moment: ...
-    def need_memory(self, more: float) -> None: ...  # hold ages for so many more nanoseconds
+    def need_memory(self, more: float) -> None: ...  # raise `memory` by `more` nanoseconds
     def need_order(self) -> None: ...  # hold which reading was made first
     def need_reach(self) -> None: ...  # hold distances beyond `reach`
     def need_phase(self) -> None: ...  # hold the fraction of the current second
     def need_absolute(self) -> None: ...  # hold the time itself
     def need_plainer(self) -> None: ...  # hand out readings that are more like real numbers
-    def need_resolution(self, duration: float) -> None: ...  # use a tick that divides it
+    def need_resolution(self, duration: float) -> None: ...  # make the tick divide `duration`
 
 
 def nanoseconds(amount: float, unit: int = SECOND) -> int:
-    """Convert from `unit`. Seconds are rounded to microseconds, which a float can still hold."""
+    """Convert an amount in `unit` to nanoseconds.
+
+    Seconds are rounded to microseconds, the precision that a float timestamp can still hold.
+    """
     return round(amount * 1_000_000) * MICROSECOND if unit == SECOND else round(amount)
 
 
@@ -88,18 +92,18 @@ def sign(number: float) -> int:
 
 
 class Slack(NamedTuple):
-    """How a number that is computed from readings may differ from the real one."""
+    """How a number that is computed from readings may differ from its value on a real clock."""
 
-    lean: int  # on which side the real one lies, by an instant
-    direction: int  # in which it would move if time passed between timers; 0 if it is exact
-    start: float  # what it would be if no time had passed at all
+    lean: int  # 1 if the real value is slightly greater, -1 if slightly less, or else 0
+    direction: int  # the sign of its change if time passed between timers; 0 if it is exact
+    start: float  # the number's value if no time had passed at all
 
     def may_cross(self, limit: float) -> bool:
         """Return whether the number could pass `limit` if more time went by between timers."""
         return math.isfinite(limit) and (limit - self.start) * self.direction > 1e-9
 
     def scaled(self, factor: float) -> Slack:
-        """Return the slack of the number times `factor`. A negative one swaps the sides."""
+        """Return the slack of the number times `factor`. A negative factor flips both signs."""
         turn = sign(factor)
         return Slack(self.lean * turn, self.direction * turn, self.start * factor if turn else 0)
 
@@ -107,36 +111,36 @@ class Slack(NamedTuple):
         return self._replace(start=self.start + amount)
 
 
-UNKNOWN = Slack(0, 1, -math.inf)  # it may cross any limit
+UNKNOWN = Slack(0, 1, -math.inf)  # the slack of a number that may cross any limit
 EXACT = Slack(0, 0, 0)
 
 
 def decide(clock: Source, value: float, slack: Slack, limit: float, comparison: Comparison) -> bool:
-    """Compare a number that is computed from readings with a plain one.
+    """Return the result of comparing `value`, which is computed from readings, with `limit`.
 
-    A tie goes to the side on which the real number lies. The outcome is reported, for a warning if
-    the passing of time could have changed it.
+    If the two are equal, `slack.lean` breaks the tie. The outcome is reported to `clock.uses`,
+    which warns if the passing of time could have changed it.
     """
     outcome = comparison(slack.lean, 0) if value == limit else comparison(value, limit)
-    # The last argument is how far the value has yet to move until the outcome turns.
+    # The last argument is how far the value must still move to change the outcome.
     clock.uses.compared(outcome, slack.may_cross(limit), (limit - value) * (slack.lean or 1))
     return outcome
 
 
 class Moment:
-    """One call of a clock. All that is computed from its result by adding numbers shares it."""
+    """One call of a clock. The reading `t` and a sum such as `t + 5` share the same `Moment`."""
 
     __slots__ = ("era", "is_wall", "number", "rank", "step", "time")
 
     def __init__(self, clock: Source, number: int, era: object, is_wall: bool) -> None:
         self.time = clock.time.now
-        self.step = clock.time.step  # tells whether the running step has made it
-        self.number = number  # in the order of the calls
+        self.step = clock.time.step  # identifies the step that made this call
+        self.number = number  # a serial number, in the order of the calls
         # Calls have the same era if only timers lie between them, so that the time between them is
         # exact. None is the era of the program's start.
         self.era = era
         self.is_wall = is_wall
-        self.rank = 0  # among those in the state, once their order has mattered
+        self.rank = 0  # its order among the state's readings, once that order has mattered
 
     @property
     def origin(self) -> int:
@@ -145,13 +149,14 @@ class Moment:
 
 
 def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int) -> Slack:
-    """Return the slack of a difference between two readings.
+    """Return the slack of `difference`, the time from the call `other` to the call `one`.
 
-    It leans towards the later call. Within one era it is exact. Across eras, more time may really
-    have passed, and its `start` is what remains without the time between the calls.
+    The real difference is slightly greater if `one` is the later call. It is otherwise exact if
+    both calls have the same era, which means that only timers lie between them. If not, more time
+    may really have passed, and `start` is the difference without the time between the calls.
     """
     if one.is_wall and other.is_wall and one is not other:
-        clock.uses.assume_wall_clock()  # the verdict says that it is never set back
+        clock.uses.assume_wall_clock()  # the verdict assumes that this clock is never set back
     direction = sign(one.number - other.number)
     if one.era == other.era:
         return Slack(direction, 0, 0)
@@ -168,7 +173,10 @@ def note_use_of_class() -> None:
 
 
 class StandIn(type):
-    """The type of a class that stands for `float`. A program may get one from `map(type, ...)`."""
+    """The metaclass of readings, which reports code that inspects a reading's class.
+
+    A program may get the class unnoticed, as from `map(type, ...)`.
+    """
 
     @override
     def __eq__(cls, other: object) -> bool:
@@ -192,7 +200,7 @@ class StandIn(type):
 
 
 class ClockReading(metaclass=StandIn):
-    """A number of which the state has only a part."""
+    """The base of readings that are not real numbers, and of which states hold only a part."""
 
     __slots__ = ("clock",)
     clock: Source
@@ -209,32 +217,33 @@ class ClockReading(metaclass=StandIn):
         raise NotImplementedError
 
     def shown(self) -> Any:
-        """Return the plain number, which the checker's own code may see for nothing."""
+        """Return the plain number. That reveals it, unless the caller is the checker's own code."""
         return self.number() if module_of(caller()).startswith(CHECKER) else self.revealed()
 
     @property  # type: ignore[misc]
     @override
     def __class__(self) -> type:
-        # Code that asks for the type may go on to treat it differently from a real number.
+        # Code that asks for the class may treat a stand-in differently, so reveal the number.
         if module_of(caller()).startswith((*CHECKER, "asyncio.")):
             return type(self)
         return type(self.revealed())
 
     @override
     def __getattribute__(self, name: str) -> Any:
-        """Show other code only the attributes of a number, as for `getattr(t, "value", t)`."""
+        """Give outside code only a number's attributes, so `getattr(t, "value", t)` finds none."""
         frame = sys._getframe(1)
         is_own = frame.f_globals is GLOBALS or name == "__class__"
         if is_own or module_of(frame).startswith((*CHECKER, "copy.")):
             return object.__getattribute__(self, name)
-        getattr(self.number(), name)  # raises AttributeError for any value
+        getattr(self.number(), name)  # if this raises AttributeError, nothing is revealed
         return getattr(self.revealed(), name)
 
     @override
     def __hash__(self) -> int:
-        """Return a constant. Use as a key reveals the number, except in a timer's own hash.
+        """Return 0, and reveal the number, since it may be used as a key.
 
-        asyncio hashes a timer by its deadline, which tells the program nothing.
+        Nothing is revealed if asyncio hashes a timer by its deadline, which tells the program
+        nothing.
         """
         frame = caller()
         is_of_timer = frame.f_code.co_qualname == "TimerHandle.__hash__"
@@ -274,11 +283,10 @@ def revealed(value: Any) -> Any:
 
 
 def add_operators() -> None:
-    """Give `ClockReading` the operators of a number. Subclasses replace those that reveal less.
+    """Give `ClockReading` the operators of a number, which Python looks up only on the class.
 
-    Each reveals its operands and works on the plain numbers, which is always sound. Only
-    comparisons go to `compare`. Python looks operators up on the class, so each must be defined
-    there.
+    Comparisons call `compare`. The other operators reveal their operands and work on the plain
+    numbers, which is always sound. Subclasses override the operators that can reveal less.
     """
 
     def add(name: str, function: Callable[..., Any]) -> None:
@@ -307,9 +315,10 @@ add_operators()
 
 
 class Instant(ClockReading):
-    """A point in time. `unit` is the number of nanoseconds in 1 of the program's arithmetic.
+    """A point in time, which states hold as its distance from now.
 
-    One that was computed from a forgotten reading is only known to lie before `bound`.
+    `value` is in nanoseconds, and `unit` is the program's unit, such as `SECOND`. If the instant
+    was computed from a forgotten reading, states know only that it lies before `bound`.
     """
 
     __slots__ = ("bound", "is_distant", "moment", "step", "unit", "value")
@@ -322,8 +331,9 @@ class Instant(ClockReading):
         self.value = value
         self.unit = unit
         self.bound = bound
-        self.step = clock.time.step  # until that ends, its distance from now is known
-        # A time beyond the reach, such as a deadline that never comes, does not age in states.
+        self.step = clock.time.step  # during this step, the instant's distance from now is known
+        # States do not hold the distance to a time beyond `clock.reach`, such as a deadline that
+        # never comes.
         self.is_distant = is_distant = bound is None and value - clock.time.now > clock.reach
         if not is_distant:  # an idle clock ticks on until `latest` is forgotten
             clock.latest = max(clock.latest, value if bound is None else bound)
@@ -338,18 +348,20 @@ class Instant(ClockReading):
         text = f"{'' if bound is None else 'before '}now{f' {distance:+}' if distance else ''}"
         text += "" if self.unit == SECOND else " (ns)"
         text += " (wall clock)" if self.moment.is_wall and clock.tells_kinds else ""
-        # If the order of the calls has mattered, the clock collects them here, to give each a rank.
+        # If the order of readings has mattered, the clock collects them in `found` to rank them.
         if bound is None and clock.found is not None:
             clock.found.add(self.moment)
         if bound is None and self.moment.rank:
             text += f" (reading {self.moment.rank})"
-        # A property is memoized by the attributes that it reads, without the clock.
+        # Include the fraction of the second: a property's result is cached by the attributes that
+        # it reads, and those omit the clock.
         return (text,) if clock.phase() is None else (text, clock.phase())
 
     def known_bound(self, is_fresh: bool) -> int | None:
-        """Return the time before which the state says that this lies; None if it says exactly.
+        """Return the upper bound that states hold for this time, or None if they hold it exactly.
 
-        A fresh one was computed in the running step, so no state has yet forgotten its value.
+        `is_fresh` says that the instant was computed in the running step, so it cannot have been
+        forgotten yet.
         """
         oldest = self.clock.time.now - self.clock.memory
         if self.bound is not None:
@@ -357,7 +369,11 @@ class Instant(ClockReading):
         return None if is_fresh or self.value >= oldest else oldest
 
     def used(self) -> int | None:
-        """Return `known_bound` for a computation, which needs even a distant time in the state."""
+        """Return `known_bound` for use in a computation.
+
+        If the instant is beyond `clock.reach` and from an earlier step, have states hold its
+        distance.
+        """
         is_fresh = self.step == self.clock.time.step
         if self.is_distant and not is_fresh:
             self.clock.need_reach()
@@ -383,13 +399,17 @@ class Instant(ClockReading):
 
     @override
     def compare(self, other: Any, comparison: Comparison) -> Any:
-        """Compare with anything. Only a number that could be a time reveals the absolute one."""
+        """Compare with any value, and have states hold as much of the time as the outcome needs.
+
+        The absolute time is needed only for a plain number that could be a time, or for a reading
+        of another class, clock or unit.
+        """
         if self.is_like(other):
             return self.compare_instant(other, comparison)
         if not is_number(other):
             is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
-        # Programs begin with `last = 0` or `deadline = inf`.
+        # A number far from any real time, as in `last = 0` or `deadline = inf`, reveals nothing.
         other = bare(other)
         is_near = self.moment.origin / 2 <= other * self.unit <= LATEST
         return comparison(self.revealed() if is_near else self.number(), other)
@@ -399,7 +419,7 @@ class Instant(ClockReading):
         if self.moment.is_wall != other.moment.is_wall and not (
             self.is_distant or other.is_distant
         ):
-            return comparison(self.number(), other.number())  # decades lie between them
+            return comparison(self.number(), other.number())  # the two clocks are decades apart
         if other is not self:
             self.order_against(other)
         difference = self.minus(other)
@@ -422,10 +442,11 @@ class Instant(ClockReading):
             self.clock.need_order()
 
     def order_against(self, other: Instant) -> None:
-        """Have states record enough to tell which of the two is earlier.
+        """Have states record enough to tell which of the two instants is earlier.
 
-        If both are forgotten, the later one must be remembered. If one is, the memory must grow
-        until its bound is no later than the other. `need_memory` ignores an amount of zero or less.
+        If both are forgotten, states must remember the later one. If only one is forgotten, the
+        memory must grow until its bound is no later than the other instant. `need_memory` ignores
+        an amount of zero or less.
         """
         own, others = self.used(), other.used()
         if own is not None and others is not None:
@@ -436,7 +457,7 @@ class Instant(ClockReading):
             self.clock.need_memory(others - self.value)
 
     def __add__(self, amount: Any) -> Any:
-        """Return a shifted `Instant`, as for `now + 5`; a plain number if the sum is no time."""
+        """Return a shifted `Instant`, as for `now + 5`, or a plain number if the sum is no time."""
         if type(amount) is Elapsed:
             amount = amount.revealed()
         if not is_number(amount):
@@ -445,7 +466,7 @@ class Instant(ClockReading):
         if not abs(amount) * self.unit < LATEST**2:  # infinity, or a number that absorbs any time
             return self.number() + amount
         offset = nanoseconds(amount, self.unit)
-        if offset < 0:  # so that nothing forgotten can drift below half the origin
+        if offset < 0:  # else repeated subtractions could take a forgotten time out of range
             self.exact()
         bound = self.used()
         distance = (self.value if bound is None else bound) + offset - self.clock.time.now
@@ -459,7 +480,7 @@ class Instant(ClockReading):
     __radd__ = __add__
 
     def __sub__(self, other: Any) -> Any:
-        """Subtract a number or a reading. If just one reading is forgotten, give an `Elapsed`."""
+        """Subtract a number or a reading. Return an `Elapsed` if just one reading is forgotten."""
         if is_number(other) or type(other) is Elapsed:
             return self + -other
         if not self.is_like(other):
@@ -472,7 +493,7 @@ class Instant(ClockReading):
             return -(other - self)
         slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
         if own is None and others is not None:
-            # The other lies before its bound, so states know that the difference exceeds this.
+            # `other` lies before its bound, so states know that the difference exceeds `least`.
             least = in_unit(
                 self.value - others + self.moment.origin - other.moment.origin, self.unit
             )
@@ -484,7 +505,7 @@ class Instant(ClockReading):
         return duration(self.clock, difference, slack)
 
     def __ceil__(self) -> Any:
-        """Round up, as libraries do so that their timers fire together."""
+        """Round up to a whole second, as libraries do so that their timers fire together."""
         if self.unit != SECOND:  # nanoseconds are whole already
             return self
         self.clock.need_phase()  # the result depends on the fraction of the current second
@@ -494,25 +515,26 @@ class Instant(ClockReading):
 class CommonInstant(Instant):
     """A time on the clock that all programs share, which only a property can read.
 
-    A state holds each program's readings by their distance from now. So this one moves to the clock
-    of whatever reading it meets, and `a.until < now < b.until` needs no absolute time.
+    A state holds each program's readings by their distance from now. When this instant is compared
+    with a reading, it is converted to that reading's clock. So `a.until < now < b.until` needs no
+    absolute time.
     """
 
     __slots__ = ()
 
     @classmethod
     def of(cls, value: Any) -> Any:
-        """Return an `Instant` as a common one, and any other value as it is."""
+        """Convert an `Instant` to a `CommonInstant`. Return any other value unchanged."""
         if type(value) is not Instant:
             return value
         return cls(value.clock, value.moment, value.value, value.unit)
 
     def operands(self, other: Any) -> tuple[Instant, Any]:
-        """Return both as ordinary values, with this one on the other's clock if that has one."""
+        """Return `self` as an ordinary `Instant` on the clock of `other`, if any, and `other`."""
         if type(other) is CommonInstant:
             return self.operands(None)[0], other.operands(None)[0]
         clock = other.clock if type(other) is Instant else self.clock
-        # It counts as a new call of that clock, and keeps its distance from now.
+        # The result counts as a new reading of `clock`, and keeps its distance from now.
         moment = self.moment if clock is self.clock else clock.new_moment(self.moment.is_wall)
         value = self.value - self.clock.time.now + clock.time.now
         return Instant(clock, moment, value, self.unit), other
@@ -539,10 +561,10 @@ class CommonInstant(Instant):
 
 
 class Elapsed(ClockReading):
-    """A linear function of the age of a forgotten reading, such as `now - last_seen`.
+    """A number such as `now - last_seen`, where `last_seen` is too old for states to hold exactly.
 
-    The state only has on which side of `bound` it lies. Each further `rate` nanoseconds of memory
-    would move the bound by 1. So a test against a limit needs no more memory than that limit.
+    States hold only whether the number lies above or below `bound`. Each further `rate` nanoseconds
+    of memory would move the bound by 1. So `now - last_seen > 5` needs only 5 s of memory.
     """
 
     __slots__ = ("bound", "rate", "slack", "value")
@@ -570,7 +592,7 @@ class Elapsed(ClockReading):
 
     @override
     def compare(self, other: Any, comparison: Comparison) -> Any:
-        """Compare with a limit. If `bound` does not decide that, ask for the missing memory."""
+        """Compare with a number. If `bound` does not settle the outcome, ask for more memory."""
         if not is_number(other):
             is_reading = issubclass(type(other), ClockReading)
             return comparison(self.revealed(), other.revealed()) if is_reading else NotImplemented
@@ -581,7 +603,7 @@ class Elapsed(ClockReading):
         return decide(self.clock, self.value, self.slack, other, comparison)
 
     def __add__(self, other: Any) -> Any:
-        """Shift the value and its bound alike. Only a finite number does so without revealing."""
+        """Add a finite number to both the value and its bound. Other operands reveal the value."""
         if type(other) is Instant:
             return other + self
         if not is_number(other) or not math.isfinite(other):
@@ -591,10 +613,10 @@ class Elapsed(ClockReading):
         return Elapsed(self.clock, self.value + other, self.bound + other, self.rate, slack)
 
     def __mul__(self, other: Any) -> Any:
-        """Scale the value and its bound alike, as in `elapsed * 1000`, which reveals nothing.
+        """Multiply both the value and its bound, as in `elapsed * 1000`, which reveals nothing.
 
-        A negative factor turns `rate`, and so the side of the bound. Zero, infinity or another
-        reading would leave no useful bound, so then the number is revealed.
+        A negative factor flips the sign of `rate`, and so the side of the bound. Zero, infinity or
+        another reading would leave no useful bound, so then the number is revealed.
         """
         if not is_number(other) or not other or not math.isfinite(other):
             return self.revealed() * revealed(other)
@@ -603,7 +625,7 @@ class Elapsed(ClockReading):
         return Elapsed(self.clock, self.value * other, self.bound * other, self.rate / other, slack)
 
     def __truediv__(self, other: Any) -> Any:
-        """Divide the value and its bound alike. Only a finite, non-zero number reveals nothing."""
+        """Divide both the value and its bound. Zero, infinity or a reading reveals the value."""
         if not is_number(other) or not other or not math.isfinite(other):
             return self.revealed() / revealed(other)
         other = bare(other)
@@ -636,25 +658,26 @@ class Followed(metaclass=StandIn):
         raise NotImplementedError
 
     def _is_inexact(self) -> bool:
-        """Return whether the value would be another if time passed between timers."""
+        """Return whether the value would differ if time passed between timers."""
         return bool(self._slack.direction)
 
     def _number(self) -> Any:
-        """Return the plain number, moved by an instant to the side on which the real one lies."""
+        """Return the plain number, shifted by a tiny amount towards the value on a real clock."""
         value = bare(self)
         return value + self._slack.lean * (1 if type(value) is int else 1e-9)
 
     def _converted(self) -> Any:
-        """Return the plain number. Its uses cannot be seen, so an inexact one gets a warning."""
+        """Return the plain number, whose uses cannot be seen. Report that if it is inexact."""
         if self._is_inexact():
             self._clock.uses.converted(caller(), bare(self))
         return self._number()
 
     def _apply(self, function: Callable[..., Any], *operands: Any) -> Any:
-        """Return the result of an operation that is not linear, which has `self` as an operand.
+        """Return `function(*operands)` for a non-linear operation, where `self` is an operand.
 
-        With an inexact operand, a number stays followed, and may cross any limit. Another result,
-        such as the tuple of `divmod`, cannot be followed, and so gets the warning at once.
+        If an operand is inexact, a numeric result is a `Duration` that may cross any limit. Any
+        other result, such as the tuple of `divmod`, cannot be tracked, and so gets the warning at
+        once.
         """
         followed = [each for each in operands if issubclass(type(each), Followed)]
         result = function(*(each._number() if is_followed(each) else each for each in operands))
@@ -686,7 +709,7 @@ class Followed(metaclass=StandIn):
 
     @override
     def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
-        note_use_of_class()  # a float is pickled in another way
+        note_use_of_class()  # a real float's pickle differs, which the program could notice
         return type(bare(self)), (self._converted(),)
 
     def __copy__(self) -> Followed:
@@ -704,10 +727,11 @@ REPLACED = "replaced"  # a key in the memo of a deep copy that is to have plain 
 
 
 def with_plain_numbers(value: Any) -> Any:
-    """Return a value that can leave its program: a copy, if it holds a followed number.
+    """Return `value`, or a copy with plain numbers if it contains `Followed` numbers.
 
-    Such a number refers to its clock. `Followed.__deepcopy__` sees the key in the memo, returns a
-    plain number, and notes there that it did.
+    A `Followed` number refers to its clock, so it must not leave its program.
+    `Followed.__deepcopy__` sees `REPLACED` in the memo, returns a plain number, and sets that entry
+    to True.
     """
     memo: dict[Any, Any] = {REPLACED: False}
     try:
@@ -731,12 +755,12 @@ def bare(value: Any) -> Any:
 def add_followed_operators() -> None:
     """Give `Followed` the operators of a number, each of which reports its use.
 
-    Those of `float` and `int` would return plain results unnoticed. Subclasses supply sums and
-    differences, whose slack they can compute.
+    The inherited operators of `float` and `int` would return plain results unnoticed. Subclasses
+    define `+` and `-`, for which they can compute the slack.
     """
 
     def add(name: str, method: Callable[..., Any]) -> None:
-        """Define an operator that leaves anything but a number to the other operand."""
+        """Define an operator that returns `NotImplemented` if the other operand is no number."""
 
         def checked(self: Any, other: Any) -> Any:
             return method(self, other) if is_number(other) else NotImplemented
@@ -767,14 +791,14 @@ add_followed_operators()
 
 
 class Duration(Followed):
-    """A function of the time between two readings, such as `now - sent`."""
+    """A number computed from the time between two readings, such as `now - sent`."""
 
     def _compared(self) -> tuple[object, ...]:
         return bare(self), self._slack.lean
 
     @override
     def _compare(self, other: Any, comparison: Comparison) -> bool:
-        """Compare with a limit. For two durations, test their difference, which has both slacks."""
+        """Compare with a number. For two durations, compare their difference with zero."""
         if issubclass(type(other), Duration):
             difference = bare(self) - bare(other)
             return decide(self._clock, difference, self._sum(other, -1), 0, comparison)
@@ -783,7 +807,7 @@ class Duration(Followed):
     def _sum(self, other: Any, factor: int) -> Slack:
         """Return the slack of `self + factor * other`.
 
-        An exact `other` only shifts it. With an inexact one, the sum is taken to cross any limit.
+        An exact `other` only shifts the slack. If `other` is inexact, the sum may cross any limit.
         """
         own = self._slack
         if not issubclass(type(other), Duration):
@@ -844,7 +868,8 @@ class IntDuration(Duration, int):
 def duration(clock: Source, value: float, slack: Slack) -> Any:
     """Return a `Duration`, or the plain value if a real clock would give just the same.
 
-    If time between timers would change it, sent data is searched for its digits, for a warning.
+    If the value is inexact, the step's outgoing data is searched for its digits, to warn if it is
+    sent.
     """
     if not (slack.lean or slack.direction) or not math.isfinite(value):
         return value
@@ -859,9 +884,10 @@ def duration(clock: Source, value: float, slack: Slack) -> Any:
 
 
 class Stamp(Followed):
-    """An absolute reading. Sums and differences are rounded like those of an `Instant`.
+    """A reading that is a real number, used once states hold the absolute time.
 
-    Otherwise 0.1 s after `start`, `now - start >= 0.1` could be false, which no real clock allows.
+    Sums and differences are rounded to microseconds. Otherwise `now - start >= 0.1` could be false
+    0.1 s after `start`, which no real clock allows.
     """
 
     _slack = EXACT
@@ -882,15 +908,15 @@ class Stamp(Followed):
         return bare(self)
 
     def _minus(self, other: Any) -> tuple[Any, Slack]:
-        """Return `self - other`, rounded to six decimals, and how the real one may differ."""
+        """Return `self - other`, rounded to six decimals, and the slack of that difference."""
         difference = round(bare(self) - bare(other), 6)
         if type(other) is type(self):
             return difference, gap(self._clock, self._moment, other._moment, difference, self._unit)
-        # Years apart, as with `last = 0`: no delay could matter.
+        # If the two are years apart, as with `last = 0`, no delay could matter.
         if not abs(difference) * self._unit < UPTIME / 2:
             return difference, EXACT
-        # The other is a reading too, from a message or a file. For the wall clock, this call has
-        # the verdict say that it is never set back.
+        # `other` must be a time too, from a message or a file. For the wall clock, `_number` has
+        # the verdict assume that the clock is never set back.
         self._number()
         return difference, UNKNOWN if self._is_inexact() else EXACT
 

@@ -1,11 +1,11 @@
-"""The callbacks that a program has scheduled, in place of asyncio's heap.
+"""Store the timers that a checked asyncio program has set, in place of asyncio's heap.
 
-The layout of a heap depends on its history, and it keeps cancelled timers. Both would tell equal
-states apart. So timers are kept in lists, in order of creation. Each is in one list only, and
-between steps none is cancelled.
+The layout of a heap depends on its history, and a heap keeps cancelled timers. Both would make
+equivalent states differ. So timers are kept in lists, in order of creation. Each timer is in one
+list only, and cancelled timers are dropped at the end of each step.
 
 The *horizon* is the user's setting for the longest timer that fires. `precision` collects the
-warnings and assumptions of the verdict, and `name` is the node's.
+warnings and assumptions of the verdict, and `name` is the node's name.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ from .uses import place_of
 class Timer(NamedTuple):
     deadline: int  # in nanoseconds, like `duration`
     handle: TimerHandle
-    era: int  # numbers the input that led to it, directly or through other timers
+    era: int  # identifies the message or other input that set it, directly or through other timers
     place: str  # the file and line that set it
     duration: int
-    functions: tuple[str, ...]  # that were running when it was set, the innermost first
+    functions: tuple[str, ...]  # the functions on the stack when it was set, innermost first
     is_on_time: bool  # whether only the start and timers led to it, so that its deadline is exact
 
 
@@ -43,12 +43,12 @@ class Timers:
         self.distant: list[TimerHandle] = []  # beyond the horizon: these never fire
 
     def add_timer(self, handle: TimerHandle, deadline: float) -> None:
-        """Add a timer for a future deadline. One beyond the horizon, or a year, never fires.
+        """Add a timer for a future deadline. Beyond the horizon or a year, it never fires.
 
-        The functions that are setting it are noted, since `dormant_timers` selects by their names.
+        The functions on the stack are noted, since `dormant_timers` selects timers by their names.
         """
         functions = running_functions(sys._getframe(1))
-        # This record shows if a name in that setting never matches.
+        # This record reveals a name in `dormant_timers` that matches no function.
         self.precision.timer_functions.setdefault(self.name, set()).update(functions)
         if YEAR < deadline - self.time.now < math.inf and self.time.horizon > YEAR:
             self.precision.assume(self.name, "a timer of {} that is over a year away never fires")
@@ -74,13 +74,16 @@ class Timers:
         return not all(map(TimerHandle.cancelled, self.due))
 
     def apply_horizon(self) -> None:
-        """Set aside the distant timers of the program's `__init__`, which ran without a horizon."""
+        """Move the timers beyond the horizon to `distant`, once `__init__` has set the horizon."""
         last = self.time.now + self.time.horizon
         self.distant += [timer.handle for timer in self.pending if timer.deadline > last]
         self.pending = [timer for timer in self.pending if timer.deadline <= last]
 
     def release(self, last: int) -> None:
-        """Make the timers due, up to the deadline `last`. The time is exact if all theirs are."""
+        """Move the timers with a deadline up to `last` from `pending` to `due`.
+
+        The current time counts as exact only if all their deadlines are exact.
+        """
         reached = [timer for timer in self.pending if timer.deadline <= last]
         reached.sort(key=lambda timer: timer.deadline)
         self.time.is_on_time = all(timer.is_on_time for timer in reached)
@@ -95,8 +98,8 @@ class Timers:
     def warn_of_order(self) -> None:
         """Warn if a later arrival of some input could have swapped two timers.
 
-        Say a 5 s timer is running, and a message sets one of 1 s. That always fires first here, but
-        would not if the message came after 4.5 s.
+        Say a 5 s timer is running, and a message sets a 1 s timer. In the model, the 1 s timer
+        always fires first. In reality it would not, if the message came after 4.5 s.
         """
         for early in self.pending:
             for late in self.pending:

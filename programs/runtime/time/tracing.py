@@ -1,7 +1,7 @@
-"""Watch the instructions of a program, and the values that they are about to take.
+"""Trace a program's bytecode instructions with `sys.settrace`, to see how it uses the time.
 
-Python has only one trace function. So that of a debugger, of coverage.py or of `Recorder` gets its
-events passed on, and one watch may run within another.
+Python has only one trace function. So events are also passed to the previous trace function, which
+may belong to a debugger, coverage.py, the checker's `Recorder` or an enclosing call of `tracing`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from roamcheck.nodes.recording import ACTIVE
 
 Tracer = Callable[[FrameType, str, Any], Any]
-# The frames beyond these are those of the checker's caller.
+# The checker enters user code through these functions, so frames further out are not traced.
 ENTRIES = ("Program._step", "Program._construct", "PropertyClocks.call")
 
 
@@ -25,7 +25,10 @@ class FrameWatch(NamedTuple):
 
 
 def frame_tracer(watch: FrameWatch, frame: FrameType, other: Tracer | None) -> Tracer:
-    """Return the trace function of one frame. `other` is the one that it would have had."""
+    """Install and return a trace function for one frame, which serves both `watch` and `other`.
+
+    `other` is the trace function that the frame would otherwise have had.
+    """
     had_lines = frame.f_trace_lines
     had_opcodes = frame.f_trace_opcodes
     observe = watch.observe
@@ -43,8 +46,8 @@ def frame_tracer(watch: FrameWatch, frame: FrameType, other: Tracer | None) -> T
             frame.f_trace_lines = had_lines
             frame.f_trace_opcodes = had_opcodes
 
-    frame.f_trace = trace  # newer versions report instructions only to a frame that has one
-    # Events are slow, so ask only for those that somebody needs.
+    frame.f_trace = trace  # newer Pythons report instructions only if `f_trace` is set
+    # Trace events are slow, so ask only for the events that `watch` or `other` needs.
     frame.f_trace_lines = had_lines and other is not None
     frame.f_trace_opcodes = had_opcodes or watch.needs_instructions
     return trace
@@ -56,10 +59,11 @@ def tracing(
     give_up: Callable[[], None],
     has_begun: bool = True,
 ) -> Iterator[None]:
-    """Trace the frames that `watch_of` selects: running ones too, if the step `has_begun`.
+    """During the block, trace each frame for which `watch_of` returns a watch.
 
-    The previous trace function still gets its events. If that is the checker's recorder in C, its
-    Python counterpart gets them instead. `give_up` is called if some events were missed.
+    With `has_begun`, that includes the step's frames that are already running. The previous trace
+    function still gets its events; the checker's recorder in C gets them through its Python
+    counterpart. `give_up` is called if some events were missed.
     """
     previous: Any = sys.gettrace()
     recorder = ACTIVE.value  # notes which code the search has reached
@@ -67,7 +71,7 @@ def tracing(
     other: Any = recorder.trace_call if recorder is not None and is_native else previous
 
     def trace_call(frame: FrameType, event: str, argument: Any) -> Tracer | None:
-        """Show a new frame to the previous tracer, and wrap its answer if the frame matters."""
+        """Pass a new frame to the previous tracer, and add our own if `watch_of` selects it."""
         local: Tracer | None = None
         if other is not None:
             local = other(frame, event, argument)

@@ -1,14 +1,19 @@
-"""Find the uses of a clock that could notice that no time passes between timers.
+"""Warn if a program could notice that its simulated clock stands still between timers.
 
-Most readings are only logged, stored, or turned into the deadline of a timer, and a `tick` would
-cost states for nothing. So the warning is given for three uses only: a comparison whose outcome
-could be another and never is, sent data, and a conversion that hides the reading from then on.
-A date can be recognized after the last two, so it needs a warning only once `decisions` sees code
-decide by it. Until then it is an assumption.
+After a message, a real clock could show any later time, so a *reading* of the clock is then
+*inexact*. The warning advises the setting `tick`, which lets time pass between timers but costs
+states. Most readings are only logged, stored or used as deadlines. So only three uses get the
+warning:
 
-`tick` is the setting that lets time pass between timers. `precision` is shared by the whole search.
-Its `readings` has each such use in words, its `comparisons` the outcomes seen at each instruction,
-and its `warnings` go into the verdict.
+* a comparison that has only ever had one outcome, although more time could change it,
+* sending the reading,
+* converting the reading to a value that cannot be tracked.
+
+A date can still be recognized after it is sent or converted. So it gets the warning only once
+`decisions.py` sees code branch on a date. Until then, the verdict states an assumption.
+
+`precision` is shared by the whole search. Its `readings` describes each such use in words, its
+`comparisons` has the outcomes seen at each instruction, and its `warnings` go into the verdict.
 """
 
 from __future__ import annotations
@@ -30,9 +35,9 @@ from .dates import is_date
 
 CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
 LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
-# These only compare a deadline to decide whether it needs a timer, or only show a reading.
+# These modules only display a reading, or compare a deadline to decide whether it needs a timer.
 HARMLESS: tuple[str, ...] = (*CHECKER, "asyncio.tasks.", "asyncio.timeouts.", "anyio._", "logging.")
-HARMLESS += ("sqlalchemy.pool.",)  # by its clock, it only replaces an idle connection
+HARMLESS += ("sqlalchemy.pool.",)  # uses the time only to replace idle connections
 STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
 NEVER_SET_BACK = "the wall clock of {} is never set back"
 UNSEEN_DATES = "no C code decides by the dates that {} stores or sends"
@@ -47,7 +52,8 @@ def module_of(frame: FrameType) -> str:
 def caller() -> FrameType:
     """Return the frame that is using a reading or the clock.
 
-    Skipped are this package's frames, and those of `abc`, through which `isinstance` may ask.
+    This skips the frames of this package, and of `abc`, through which `isinstance` asks for a
+    class.
     """
     frame = sys._getframe(1)
     helpers = ("abc.", "roamcheck.programs.runtime.time.")
@@ -78,16 +84,16 @@ def is_general(module: str) -> bool:
 def is_harmless(frame: FrameType) -> bool:
     """Return whether a reading cannot influence the program through this code."""
     module = module_of(frame)
-    # HTTP clients have their jar note the time of each request. It matters to cookies that expire.
+    # A cookie jar reads the time for each request, which matters only if a cookie expires.
     if module == "http.cookiejar." and frame.f_code.co_qualname.startswith("CookieJar."):
         return all(cookie.expires is None for cookie in frame.f_locals["self"])
     return module.startswith(HARMLESS)
 
 
 def is_header(frame: FrameType) -> bool:
-    """Return whether this code makes the date in a header of gzip or HTTP, which no peer acts on.
+    """Return whether `frame` makes the date for a gzip or HTTP header, on which no peer acts.
 
-    Watching for decisions is slow, and would otherwise be the price of every web server.
+    Such dates are exempt because every web server makes them, and tracing dates is slow.
     """
     module = module_of(frame)
     if module.startswith(("email.utils.", "wsgiref.handlers.")) and frame.f_back is not None:
@@ -97,7 +103,7 @@ def is_header(frame: FrameType) -> bool:
 
 
 def note_decision(precision: Precision, frame: FrameType) -> None:
-    """Note that this code decides by a date. That needs a warning once some date is inexact."""
+    """Record that `frame` branches on a date, and warn if some date has been inexact."""
     if not precision.date_decision:
         precision.date_decision = place_of(frame)
         warn_of_dates(precision)
@@ -130,24 +136,26 @@ def update_warning(precision: Precision) -> None:
 
 
 class Uses:
-    """What one node does with its readings."""
+    """Records the uses of one node's clock readings that may deserve the advice to set `tick`."""
 
     def __init__(self, name: str, precision: Precision) -> None:
         self.name = name
         self.precision = precision
         self.has_tick = precision.has_common_clock  # if so, nothing needs a warning
-        # C code reads a float unnoticed, so sent data is searched for these, each with its place.
+        # C code can format a float unnoticed, so outgoing data is searched for inexact readings.
+        # Both tables map a reading's text or bytes to its source location.
         self.stamps: dict[bytes, str] = {}
-        self.durations: dict[str, str] = {}  # of this step only, since "0.0" is no rare text
+        self.durations: dict[str, str] = {}  # cleared after each step, since "0.0" is a common text
 
     def assume_wall_clock(self) -> None:
         self.precision.assume(self.name, NEVER_SET_BACK)
 
     def compared(self, outcome: bool, may_change: bool, margin: float) -> None:
-        """Note the outcome of a comparison of readings, by the instruction that made it.
+        """Record the outcome of a comparison of readings, for the instruction that made it.
 
-        Warn if passing time could change it, and take that back once both outcomes have been seen.
-        `margin` is how far the number has yet to move, as time passes, until the outcome turns.
+        Warn if more time could change the outcome (`may_change`). Withdraw the warning once both
+        outcomes have been seen. `margin`, which only a subclass uses, is how far the number must
+        move to change the outcome.
         """
         if self.has_tick or is_harmless(frame := caller()):
             return
@@ -161,9 +169,9 @@ class Uses:
             self.record(key, f"at {place_of(frame)} to decide a branch")
 
     def converted(self, frame: FrameType, number: float | None) -> None:
-        """Note that an inexact reading has become a value that cannot be followed.
+        """Record that an inexact reading has been converted to a value that cannot be tracked.
 
-        `number` is that value, or the time that it stands for. None says that it is something else.
+        `number` is that value, or the time that it stands for. It is None if the result is neither.
         """
         key = self.name, "converted"
         if self.has_tick or key in self.precision.readings or is_harmless(frame):
@@ -174,9 +182,12 @@ class Uses:
             self.record(key, f"at {place_of(frame)} as a date or a plain number")
 
     def watch_date(self, place: str) -> bool:
-        """Have the search look for decisions by the date from `place`. Return whether it can."""
+        """Have the search look for code that branches on a date. Return False if it cannot.
+
+        `place` is the source location that made the date.
+        """
         precision = self.precision
-        if precision.limits is None:  # it cannot start again
+        if precision.limits is None:  # this search cannot restart
             return False
         precision.assume(self.name, UNSEEN_DATES)
         precision.need(WATCHED_DATES, 1)
@@ -186,14 +197,17 @@ class Uses:
         return True
 
     def look_for_stamp(self, seconds: float, frame: FrameType) -> None:
-        """Remember how an inexact time would look in a message: digits, H:M:S or a double."""
+        """Add to `stamps` the forms that an inexact time could have in a message.
+
+        The forms are decimal digits, H:M:S and a packed double.
+        """
         if self.has_tick or is_header(frame):
             return
-        # A date can be recognized wherever it goes, and so need not be sought.
+        # A date needs no search in messages, since it can be recognized wherever it goes.
         if not is_date(seconds) or not (is_harmless(frame) or self.watch_date(place_of(frame))):
-            digits = str(int(seconds))[:-2]  # also of milliseconds, and of a near deadline
+            digits = str(int(seconds))[:-2]  # a prefix, so milliseconds and nearby times match too
             time_of_day = time.strftime("%H:%M:%S", time.gmtime(seconds))
-            # The leading bytes, which nearby times share. They are sought in both byte orders.
+            # Nearby times share the leading bytes of a double. Both byte orders are sought.
             packed = struct.pack(">d", seconds)[:5]
             forms = digits.encode(), time_of_day.encode(), packed, packed[::-1]
             self.stamps |= dict.fromkeys(forms, place_of(frame))
@@ -202,7 +216,8 @@ class Uses:
         """Remember the text of an inexact duration, in case this step sends it."""
         if self.has_tick or is_harmless(frame := caller()):
             return
-        if not (is_date(text) and self.watch_date(place_of(frame))):  # as `time.time() * 1000` is
+        # The text may be a date, as for `time.time() * 1000`.
+        if not (is_date(text) and self.watch_date(place_of(frame))):
             self.durations.setdefault(text, place_of(frame))
 
     def finish_step(self, sent: Iterable[bytes]) -> None:

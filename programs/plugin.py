@@ -1,7 +1,8 @@
-"""All that the checker's core learns about programs.
+"""Plug asyncio programs into the checker, by overriding the hooks that its core calls for any node.
 
-The core calls the methods of a `Runtime`, and so never asks which kind of node it has. Most helpers
-are imported on demand, since each command needs only some.
+The core calls the methods of a `Runtime`, and so never asks which kind of node it has.
+`ProgramRuntime` answers for networks with a `Program`. Most helpers are imported on demand, since
+each command needs only some.
 """
 
 from __future__ import annotations
@@ -98,7 +99,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def own_timer_ticks(self, name: str) -> int | None:
-        """An executor's job or a paused loop runs at once. A spinning loop may let a tick pass."""
+        """Return the most ticks that an internal timer may take, or None for any other timer.
+
+        An executor's job or a paused loop runs at once. A loop that stays busy may let a tick pass.
+        """
         return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
     @override
@@ -138,7 +142,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
     @contextmanager
     @override
     def stepping(self) -> Iterator[None]:
-        """As `uncollected`, and keep file and random functions redirected across many steps.
+        """Hold back garbage collection, and keep file and random functions patched for many steps.
 
         Each step would otherwise patch and restore them, which takes as long as a simple step.
         """
@@ -147,16 +151,20 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
-        """Attach to the loop, while it is frozen, the tasks whose addresses are not in `met`.
+        """Return a context that attaches unreferenced tasks to the loop, or None if there are none.
 
-        Nothing refers to them, but they are state, since `all_tasks` can still wake them.
+        These are the tasks whose addresses are not in `met`. They must be saved as part of the
+        program's state, since `all_tasks` can still wake them.
         """
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
 
     @override
     def excuse_property(self, node: Any) -> bool:
-        """A program that has paused in its first step may not have set its attributes yet."""
+        """Return whether to ignore a property's exception, and if so note that for the verdict.
+
+        It is ignored while the program is paused in its first step, and may lack its attributes.
+        """
         if not node._loop.start_up:
             return False
         clock = node._loop.clock
@@ -172,12 +180,15 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def outside_state(self, shared: Sequence[object]) -> Sequence[object]:
-        """No global can change unseen: each that a program changes becomes part of its state."""
+        """Return no objects: every global that a program changes becomes part of its state."""
         return ()
 
     @override
     def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
-        """Keep "a crash falls only between handlers" and the like from being said of programs."""
+        """Return the nodes that are not programs, whose handlers a verdict may call atomic.
+
+        Programs state their own assumptions about when a crash can happen.
+        """
         return {name for name, kind in kinds.items() if not is_program_class(kind)}
 
     @override
@@ -196,8 +207,8 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def extend(self, references: References) -> None:
-        """Teach a network's freezer to read tasks and the like, and to keep the order of sets."""
-        if references.hashes is None:  # each class of programs leads here
+        """Set up `references` so that states can include tasks, disks and the order of sets."""
+        if references.hashes is None:  # this is called once for each class of programs
             # These say where an object keeps its state, when no garbage may be collected, and which
             # objects get a hash that does not depend on their address.
             references.layout_of = partial(
@@ -212,7 +223,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
-        """On the common clock, the states of a cycle differ in their time."""
+        """Return whether `first` and `last` differ only in time, so that `steps` form a cycle."""
         from .live.confirmation.lassos import differ_only_in_time
 
         return differ_only_in_time(first, last)
@@ -231,41 +242,47 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def running(self) -> AbstractContextManager[object]:
-        """Hide output: a program runs again for nearly every question, and logs each time."""
+        """Return a context that hides output, since programs are rerun often and log each time."""
         from roamcheck.checker.support.output import output_hidden
 
         return output_hidden()
 
     @override
     def searching(self) -> AbstractContextManager[object]:
-        """Silence the streams that libraries leave unclosed, which any collection may find.
+        """Return a context that ignores the ResourceWarning for streams that libraries leave open.
 
-        Each copy of a node would warn again, and fail a test that runs with `-W error`.
+        Each discarded copy of a node would warn again, and fail a test that runs with `-W error`.
         """
         return catch_warnings(action="ignore", category=ResourceWarning)
 
     @override
     def spill_limit(self, max_memory: int | None) -> None:
-        """Live programs cannot go to disk, so `max_memory` stops their search instead.
+        """Return None: running programs cannot move to disk, so `max_memory` stops the search.
 
-        The engine that spills would also be slower: it repeats a program's inputs for each
-        property, whenever the model is rebuilt.
+        The engine that moves states to disk would also be slower. It repeats a program's inputs for
+        each property, whenever the model is rebuilt.
         """
 
     @override
     def widened(self, learned: Learned) -> Learned:
-        """Permit no coarser ticks: a program reads its clock, so they must be real."""
+        """Return `learned` unchanged: ticks may not be made coarser, since programs read clocks."""
         return learned
 
     @override
     def as_stored(self, learned: Learned) -> Learned:
-        """A trace that does not name the faithful stand-ins predates them, or has met none."""
+        """Return a trace's settings, with the old simulation of TLS and the like as the default.
+
+        A trace without the setting STAND_INS either predates it, or never used those features.
+        """
         is_faithful = STAND_INS in learned.runtime_settings
         return learned if is_faithful else learned | Learned(runtime_settings={STAND_INS: FORMER})
 
     @override
     def as_released(self, version: str | None, learned: Learned) -> Learned:
-        """Old traces need the sockets of their time: 0.3.0 had others, and 0.4 had no families."""
+        """Return `learned` plus the socket behaviour of the old release that wrote a trace.
+
+        Releases up to 0.4 did not tell IPv4 from IPv6, and the sockets of 0.3.0 differed further.
+        """
         learned |= Learned(runtime_settings={IPV6: FAMILIES_IGNORED})
         return (
             learned | Learned(runtime_settings={FORMER_SOCKETS: 1})

@@ -1,7 +1,8 @@
-"""`Program`: a node that runs unmodified asyncio code on virtual sockets and a virtual clock.
+"""Define `Program`, a node that runs unmodified asyncio code on virtual sockets and clocks.
 
-Each handler is one step: it applies an input to the kernel or the clock, iterates the loop until it
-is idle, and turns what the program wrote and scheduled into sends and timers.
+Each handler of the node is one step of the model. A step gives one input to the virtual kernel or
+clock, and runs the event loop until it is idle. It then turns the program's writes and scheduled
+callbacks into the node's messages and timers.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ from .runtime.time.decisions import WATCH
 from .runtime.time.stand_ins import with_plain_numbers
 
 T = TypeVar("T")
-MAX_ITERATIONS = 100  # of the loop in one step; a busy program continues in the next
+MAX_ITERATIONS = 100  # event loop iterations per step; a busy program continues in the next step
 
 
 def unavailable(method: str, advice: str) -> Any:
@@ -81,9 +82,12 @@ class Program(Node):
     dormant_timers: Collection[str] = ()
     """The names of the functions whose timers never fire."""
     exits_with_main: bool | None = None
-    """Whether the process ends when `main` returns, as under `asyncio.run`. None may warn."""
+    """Whether the process ends when `main` returns, as under `asyncio.run`.
+
+    With None it goes on, but may get a warning if `main` leaves tasks behind.
+    """
     expected_exceptions: Collection[type[Exception] | str] = ()
-    """The exceptions, as classes or names, that a framework may log and survive unremarked."""
+    """The exceptions, as classes or names, that a framework may log without causing a warning."""
     tcp_segment: float = REAL_SIZES.tcp_segment
     """A write of more bytes than this may arrive in two parts. The default is 1448."""
     tcp_window: float = REAL_SIZES.tcp_window
@@ -92,8 +96,8 @@ class Program(Node):
     """The name of the node for each host name or address that the program uses."""
 
     stubs: ClassVar[Mapping[str, Callable[..., Any]]] = {}
-    """As in `Node`, but a class's stubs are added to those that it inherits."""
-    _declared_stubs: ClassVar[object]  # those of one class, without the inherited ones
+    """Replacements for functions, by dotted path. They are added to the inherited stubs."""
+    _declared_stubs: ClassVar[object]  # one class's own stubs, without the inherited ones
     __runtime__ = ProgramRuntime()
     stable_id = staticmethod(stable_id)
     """A stub for "builtins.id", whose numbers are the same in every copy of the program."""
@@ -123,9 +127,9 @@ class Program(Node):
     ) -> T:
         """Build the loop, kernel and clock, run the user's `__init__` on them, and read settings.
 
-        On a restart, `crashed` has the earlier attributes. The clock, the disk and the record of
-        random draws carry over. Tasks and globals do not, but `remains` keeps them alive, so that
-        their finalizers cannot run in the new life.
+        On a restart, `crashed` has the attributes from before the crash. The clock, the disk and
+        the record of random draws carry over. Tasks and globals do not, but `remains` keeps them
+        alive, so that their finalizers cannot run in the restarted program.
         """
         require_program_class(type(self))
         if crashed is None:  # on a restart, a finalizer could change a durable attribute
@@ -153,8 +157,8 @@ class Program(Node):
         for error in setting_errors(self):
             effects.refuse(error)
         self._settings = settings = settings_of(self)
-        self._overlaps = settings.overlaps  # what is left of that budget
-        # Store these two only if they are set, which keeps most states small.
+        self._overlaps = settings.overlaps  # the part of the `overlaps` budget that is left
+        # Store `exits_with_main` and the TCP sizes only if they are set, to keep states small.
         if self.exits_with_main is not None:
             loop.exits_with_main = self.exits_with_main
         if (sizes := Sizes(self.tcp_segment, self.tcp_window)) != REAL_SIZES:
@@ -164,7 +168,7 @@ class Program(Node):
         return result
 
     def _require_own(self, effects: Effects, **expected: object) -> None:
-        """Refuse a program that has assigned to one of these attributes."""
+        """Refuse the program if it has overwritten any of the `expected` internal attributes."""
         for name, value in expected.items():
             if vars(self).get(name) is not value:
                 effects.refuse(f"self.{name} has a name that Program uses; rename it")
@@ -178,15 +182,15 @@ class Program(Node):
         """
         if self._loop.clock.readings.is_exposed:  # otherwise the program has no reading
             word = handler_effects("note").unguarded(with_plain_numbers, word)
-        # A monitor is no program, so what it does with a date is not watched.
+        # Count a date as used here, since what the monitor does with it is not watched.
         if (watch := WATCH.value) is not None and holds_date(word, in_objects=True):
             watch.note(sys._getframe())
         try:
             with lasting("note"):  # a crash may be tried just before or after it
                 super().note(to, word)
         except ModelError:
-            # The cause may be a reading that knows only its age. Have the search start again with
-            # absolute times, which can be copied as plain numbers.
+            # The cause may be a clock reading that is stored only as an age. Have the search start
+            # again with absolute times, which can be copied as plain numbers.
             self._loop.clock.readings.need_absolute()
             raise
 
@@ -222,7 +226,7 @@ class Program(Node):
         """Hand a segment from the network to the kernel, and run whatever that wakes."""
         if awaits_start(self, sender):
             self._loop.clock.excuse_overdue()
-        # Lets the verdict say if no execution has a client that comes before its server.
+        # Record whether a first dial was refused. If none ever is, the verdict says so.
         note_first_answer(self, sender, message)
         self._step(partial(self._loop.kernel.deliver, sender, connection, message), segment=message)
 
@@ -253,7 +257,7 @@ class Program(Node):
         effects = handler_effects("step")
         had_jobs = bool(loop.jobs)
         loop.clock.begin_step(effects)
-        # The latter handles a crash in the middle of the step.
+        # `crash_watch` handles a crash in the middle of the step.
         with OwnProcess(self, effects), crash_watch(self, effects):
             had_main = loop.main is not None or effects.event == "start"
             if loop.start_up and finds_port_closed(loop.kernel, segment):
@@ -266,7 +270,8 @@ class Program(Node):
             resume = self._iterate(effects, has_input)
         self._require_own(effects, _loop=loop, _settings=settings)
         loop.report_lost_tasks(self)  # an exception that nobody can retrieve any more is an error
-        # If an error says that a reading is no real float, the search restarts with plainer ones.
+        # If an error arose because a clock reading only imitates a float, restart the search with
+        # readings that are more like real floats.
         loop.clock.readings.inspect([*loop.errors, self._unretrieved_error()])
         for error in loop.errors:
             raise error
@@ -275,7 +280,7 @@ class Program(Node):
         if had_main and loop.main is None and resume is None and self.exits_with_main is None:
             # `main` has just returned, so a real process would end
             warn_of_pending_tasks(loop)
-        # Warn if the sent bytes have a time that could really have been later.
+        # Warn if the sent bytes contain a clock reading that could have been later in a real run.
         loop.clock.readings.uses.finish_step(loop.kernel.outgoing_data())
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)
@@ -283,11 +288,11 @@ class Program(Node):
             set_job_timers(self, effects, loop.jobs)  # lets the search run each ready job
 
     def _iterate(self, effects: Effects, has_input: bool) -> str | None:
-        """Run the loop until it is idle or has failed, or pause it so that an input can overlap.
+        """Run the loop until it is idle, fails or pauses. Return the timer that resumes it, if any.
 
-        The search tries both going on and pausing, as long as `_overlaps`, the budget of pauses,
-        lasts. If work is left, return the name of the timer that resumes it: PAUSED, or SPINNING
-        for a loop that stays busy, and that would otherwise never get another input.
+        A pause (PAUSED) lets another input arrive while work is left. The search tries both pausing
+        and going on, while the budget `_overlaps` lasts. A loop that is still busy after
+        MAX_ITERATIONS gives SPINNING, since it would otherwise never get another input.
         """
         loop = self._loop
         pauses = Pauses(loop, effects, self._overlaps, has_input)
@@ -305,8 +310,8 @@ class Program(Node):
 class OwnProcess:
     """A context in which a program has its own loop, hashes, globals, files and randomness.
 
-    None of the user's code runs while those are put in place or taken away. So the profile hook is
-    paused meanwhile, under which that would take twice as long.
+    No user code runs while these are swapped in or out. So the profile hook that guards user code
+    is paused meanwhile, which halves the time of the swap.
     """
 
     def __init__(self, program: Program, effects: Effects) -> None:

@@ -1,26 +1,24 @@
-"""Puts a program back into an earlier state, although its coroutines cannot be copied.
+"""Put an asyncio program back into an earlier state, although its coroutines cannot be copied.
 
-A state's form serves only to compare it. To get a live program, its inputs are run again from
-`__init__`: each state has a derivation.
+A state's *form* is a frozen value that serves only for comparison. To get a running program, its
+inputs are run again from `__init__`. For that, each state has a *derivation*: the previous state,
+the call, and its *script* (the option taken at each choice).
 
-That is slow, so the object that a step has just produced is kept as a *spare*, for a later step to
-use. A state is restored from the nearest spare, by any known steps that lead from there. A garbage
-collection ends all spares. That bounds their memory, and no result depends on when finalizers run.
+Rerunning is slow, so the object that a step has just produced is kept as a *spare*. A state is
+restored from the nearest spare, by any known steps that lead from there. A garbage collection
+discards all spares. That bounds their memory, and no result depends on when finalizers run.
+`COPIES` keeps each program alive until then, and `uncollected` puts collections off.
 
-A spare may thus have another history than the state's derivation. The search already assumes that
-equal states react alike. But where a form is known to leave something out, such as the absolute
-time, results would depend on which spare was at hand. So a node's histories are *mixed* only until
-it first uses such a thing; see `may_mix_histories`. That step runs again, and from then on only a
-state's own derivation makes its spares. If two runs of a step differ while histories are mixed, the
-search restarts without mixing, so that no model is refused for it.
+A spare may thus reach a state by other inputs than the state's derivation, so that histories are
+*mixed*. That is sound if equal states react alike, as the search assumes. But a form may leave
+something out, such as the absolute time. So mixing stops when a node first uses such a thing (see
+`may_mix_histories`), and that step runs again. If two runs of a step differ while histories are
+mixed, the search restarts without mixing, instead of refusing the model.
 
-A program may hold an object that cannot even be read, such as a C parser. Such a state is
-*compared by history*: it also has the digest of the state before it, and the call between them.
-Handlers are repeatable, so these determine what is hidden. The rule looks only at the state itself,
-so it needs no restart, and states merge again once the object is gone.
-
-`COPIES` keeps each live program until its next collection, and `uncollected` puts that off.
-`effects.widths` has the number of options at each choice, from which the other scripts follow.
+A program may hold an object that cannot be read, such as a C parser. Its state is then *compared by
+history*: it includes the digest of the previous state and of the call. Handlers are repeatable, so
+these determine the hidden part. This needs no restart, and states merge again once the object is
+gone.
 """
 
 from __future__ import annotations
@@ -60,8 +58,8 @@ from .runtime.discarded import COPIES
 from .runtime.object_ids import recording_addresses
 from .sealing import public_name
 
-MANY_INPUTS = 30  # from this many on, a trace avoids running them again
-MAX_SEARCHED = 256  # states, in a search for a spare; that costs less than to repeat one input
+MANY_INPUTS = 30  # a history of this many inputs is not rerun just to show a step's choices
+MAX_SEARCHED = 256  # the most states searched for a spare; cheaper than to repeat one input
 
 
 class Spare(NamedTuple):
@@ -72,12 +70,12 @@ class Spare(NamedTuple):
 
 
 class RerunState(LocalState):
-    history = "", ""  # if it is compared by history: the digests, with dict order and without
+    history = "", ""  # if compared by history: its digests with and without the order of dicts
     owner: ProgramTable
     spares: list[Spare]
     depth: int  # the number of calls in its own history
     entries: dict[RerunState, Derivation]  # by previous state, a step that may bring a spare here
-    caveats: object  # the `caveat_sources` of its own history, which each spare must share
+    caveats: object  # the state's `caveat_sources`, which a spare must match
 
     @override
     def restore(self, chooses_set_order: bool = False) -> Node:
@@ -87,7 +85,10 @@ class RerunState(LocalState):
 
     @override
     def nearest_copy(self, chooses_set_order: bool) -> tuple[Node, list[Derivation]]:
-        """Search backwards for a spare, breadth first. Failing that, follow the derivations."""
+        """Return a program in an earlier state, and the steps that lead from there to this state.
+
+        Search backwards for a spare, breadth first. If there is none, follow the derivations.
+        """
         paths: dict[RerunState, list[Derivation]] = {self: []}  # from each state to this one
         queue = deque([self])
         while queue:
@@ -110,10 +111,10 @@ class RerunState(LocalState):
 
     @override
     def ready_copy(self, chooses_set_order: bool) -> Node | None:
-        """Take a spare, unless there has been a garbage collection since it was made.
+        """Remove and return a spare, or None if garbage has been collected since it was made.
 
-        Even an equal form would not show that it is unchanged: the garbage may have been all that
-        would keep an object alive once the program drops it.
+        A collection may change a spare in ways that its form does not show. For example, the
+        garbage may have held the last other reference to one of the program's objects.
         """
         if not self.spares:
             return None
@@ -136,11 +137,12 @@ class RerunState(LocalState):
 
     @override
     def shortcut(self, calls: Sequence[HandlerCall], end: LocalState) -> Derivation | None:
-        """Return the known way from here to `end` by `calls`, if this state has many inputs.
+        """Return the recorded step from this state to `end` by `calls`, if the history is long.
 
-        To show a step's choices, a trace otherwise tries every script, and each repeats the inputs.
+        Otherwise return None. A trace then finds the step's choices by trying every script, and
+        each try repeats all earlier inputs.
         """
-        # This ends as None if the history is short, and so cheap to repeat.
+        # `ancestor` ends up as None if the history is short, and so cheap to repeat.
         ancestor: LocalState | None = self
         for _ in range(MANY_INPUTS):
             ancestor = ancestor.derivation.previous if ancestor and ancestor.derivation else None
@@ -156,26 +158,26 @@ class RerunState(LocalState):
 
     @override
     def displayed(self) -> tuple[Form, Timers]:
-        """Show no timers in traces: they are the loop's, and mean nothing to the user."""
+        """Return the user's attributes for traces, without the loop's internal timers."""
         return self.outline, ()
 
     @override
     def summarizer(self) -> ProgramSummarizer:
-        """Return what digests this state for replay on another Python, without private names."""
+        """Return the object that computes this state's digest for replay on another Python."""
         return ProgramSummarizer(self.form, self.definition.references)
 
     @override
     def stored_digest(self) -> str:
-        """Return the digest for files. The exact one would change with the runtime's own names."""
+        """Return the digest to store in files, which ignores the runtime's private names."""
         return DetailedSummarizer(self.form, self.definition.references).summary()
 
     @override
     def written_form(self, copy: Node) -> None:
-        """Never blame a property for a change to its copy, which a collection may have made."""
+        """Report no change to a property's copy, since a garbage collection may have caused it."""
 
 
 class ProgramCall(ScriptedCall):
-    overlap_choices: tuple[int, ...] = ()  # their positions in the script
+    overlap_choices: tuple[int, ...] = ()  # the script positions of the choices whether to pause
 
     @override
     def pick_overlap(self) -> int:
@@ -187,8 +189,9 @@ class ProgramCall(ScriptedCall):
 class ProgramTable(table.LocalStateTable):
     """The states and memoized steps of all class nodes in a network that has programs."""
 
-    calls = 0  # of handlers, including those that were repeated to restore a program
-    before_step: Callable[[LocalState], None] | None = None  # gets the state; not for repeats
+    calls = 0  # the number of handler calls, including those repeated to restore a program
+    # Called with the state before each new step, but not when inputs are repeated to restore it.
+    before_step: Callable[[LocalState], None] | None = None
 
     @cached_property
     def by_history(self) -> dict[str, str]:
@@ -197,7 +200,7 @@ class ProgramTable(table.LocalStateTable):
 
     @cached_property
     def mixes_histories(self) -> dict[str, bool]:
-        """By node: True once a spare has had another history, and False once none may any more."""
+        """By node, True once its histories have been mixed, and False once mixing is forbidden."""
         return {}
 
     def react_without_overlaps(
@@ -205,8 +208,8 @@ class ProgramTable(table.LocalStateTable):
     ) -> tuple[Any, ...]:
         """Return a call's outcomes, except those in which a busy loop pauses for another input.
 
-        `key` identifies the call in the state's memo, `reactions`. The inherited `handle` runs each
-        script that the widths allow.
+        `key` identifies the call in the state's memo, `reactions`. The inherited `handle` tries all
+        scripts that fit `effects.widths`, the number of options at each choice.
         """
 
         def run_script(*arguments: Any) -> Ran:
@@ -246,16 +249,14 @@ class ProgramTable(table.LocalStateTable):
     ) -> Ran:
         """Restore a node, run one step, and keep the resulting program as a spare.
 
-        The step runs again if it shows that it needed more preparation: it has changed a global of
-        which it had no copy, or put into a set an object that was still hashed by its address.
-        It also runs again if it may have seen that its spare had another history.
+        Return the call's record and its result: a transition, a failure, or None if the call was
+        deferred. The step is run again in these cases:
 
-        A sealed package may read the clock to fill one of its shared caches. Each reading moves the
-        clock, so no later run could repeat that step. If the next run takes fewer such readings,
-        the step therefore runs again, but only once: `is_warm` says that it has.
-
-        Return the call's record and its result: a transition, a failure, or None if it was
-        deferred.
+        * It changed a global of which the program had no copy yet.
+        * It put into a set an object that was still hashed by its address.
+        * It may have noticed that its spare had another history.
+        * A library read the clock to fill a cache that all copies share. Readings move the clock,
+          so no later run would match. This rerun happens only once, with `is_warm` set.
         """
         self.calls += 1
         guards = cast(OwningGuards, definition.guards)
@@ -276,7 +277,7 @@ class ProgramTable(table.LocalStateTable):
             finally:
                 has_new_global = is_guarded and guards.finish_call(effects.node)
             if has_new_global:
-                self.drop_spares()  # they may be in a loop over a replaced container
+                self.drop_spares()  # a spare may be iterating over a container that was replaced
                 return self.run(definition, derivation, is_guarded, runner)
             # Freezing adds to `twins` each class whose instances need a constant hash from now on.
             rehashed_classes = len(hashes.twins)
@@ -328,17 +329,18 @@ class ProgramTable(table.LocalStateTable):
 
     @override
     def offer_for_trial(self, definition: NodeDefinition, way: Derivation, result: Result) -> None:
-        """Let the guards repeat only calls of plain nodes. In programs they tolerate nothing.
+        """Offer a call for later re-checking, unless the node is a program.
 
-        The guards may let a plain node do something doubtful, such as filling a shared cache. They
-        then repeat a sample of its calls before the verdict, to see whether that has mattered.
+        The guards may let an ordinary node do something doubtful, such as fill a shared cache.
+        Before the verdict, they repeat a sample of its calls to see whether that mattered. Programs
+        get no such leeway.
         """
         if not is_program_class(definition.kind):
             super().offer_for_trial(definition, way, result)
 
     @override
     def state_after(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> LocalState:
-        """Return the one object for the state in which a step has left its node."""
+        """Return the interned `LocalState` in which a step has left its node."""
         definition = effects.definition
         if not is_program_class(definition.kind):
             return super().state_after(effects, way, frozen)
@@ -349,7 +351,7 @@ class ProgramTable(table.LocalStateTable):
                 name = public_name(frozen.unreadable, definition.references)
                 self.by_history[definition.name] = name
             history = history_digest(way), history_digest(way, unordered=True)
-            # Otherwise the ticks of an idle clock would lengthen the history forever.
+            # Leave mere waits out of the history, or clock ticks would lengthen it forever.
             if isinstance(way.previous, RerunState) and program._has_only_waited():
                 history = way.previous.history
         known = len(self.states)
@@ -365,23 +367,23 @@ class ProgramTable(table.LocalStateTable):
             state.entries = {}
             state.caveats = caveat_sources(program)
             if (error := program._unretrieved_error()) is not None:
-                # A task has failed. That is a violation if the network comes to rest in this state.
+                # A task has failed. That is a violation if the network is quiescent in this state.
                 state.unretrieved = place_of(error)
             note_state(definition, program)  # has the verdict mention unreferenced tasks and sets
         return state
 
     @override
     def refuse_known_cause(self, definition: NodeDefinition, derivation: Derivation) -> None:
-        """Explain why a step did something else when it ran again, by running it once more.
+        """Look for the reason why a step gave different results when it was run twice.
 
-        If it has used `id`, the search restarts with numbers in place of addresses. If compiled
-        code has drawn something, or it has called a stub of the user's, a ModelError names that.
+        If the step used `id`, restart the search with numbers in place of addresses. Raise
+        ModelError if compiled code drew a random value, or if the step called a stub of the user's.
         """
         if not is_program_class(definition.kind):
             return
         if self.mixes_histories.get(definition.name):  # the runs may have had different histories
             cast(OwningGuards, definition.guards).restart_for_hidden_state()
-        self.drop_spares()  # an earlier step may have made the call
+        self.drop_spares()  # rerun from the start, since an earlier step may have called `id`
         with recording_addresses() as addresses:
             self.run(definition, derivation, is_guarded=False)
         if addresses:
@@ -417,7 +419,10 @@ class ProgramTable(table.LocalStateTable):
 
 
 def count_sealed_readings(definition: NodeDefinition, derivation: Derivation) -> int:
-    """Run a step on another copy, and return how often sealed packages read its clock."""
+    """Run a step on another copy, and count the clock readings by *sealed* packages.
+
+    Those are libraries, such as SQLAlchemy, whose caches all copies share.
+    """
     precision = precision_of(definition)
     effects = table.prepare_call(definition, derivation, is_guarded=False, runner=ProgramCall)
     earlier_readings = precision.sealed_readings
@@ -429,8 +434,8 @@ def count_sealed_readings(definition: NodeDefinition, derivation: Derivation) ->
 def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:
     """Return whether a program has used nothing that its form is known to leave out.
 
-    Those are its ignored attributes, the absolute time, which files have too, and whatever the
-    guards know of.
+    A form leaves out the attributes in `ignore`, the absolute time (also that of files), and any
+    hidden state that the guards have found.
     """
     if definition.kind.ignore or cast(OwningGuards, definition.guards).may_hide_state():
         return False
@@ -449,10 +454,10 @@ def caveat_sources(program: Node) -> object:
 
 
 def history_digest(way: Derivation, unordered: bool = False) -> str:
-    """Return what identifies the resulting state, whatever that holds.
+    """Return a digest of the previous state, the call and its choices, to identify the next state.
 
-    That is the previous state, the call and its choices. With `unordered`, the order of the
-    previous state's dicts is ignored. A call that a crash may cut short counts as another event.
+    With `unordered`, the order of the previous state's dicts is ignored. A call that a crash may
+    cut short counts as another event.
     """
     before = way.previous
     start = before and (before.unordered_digest if unordered else before.digest)
@@ -462,7 +467,7 @@ def history_digest(way: Derivation, unordered: bool = False) -> str:
 
 
 def without_final_zeros(script: Sequence[int]) -> tuple[int, ...]:
-    """A missing choice takes option 0, so final zeros say nothing: (1, 0) gives (1,)."""
+    """Return a script without its final zeros, since a missing choice takes option 0 anyway."""
     picks = [*script]
     while picks and not picks[-1]:
         picks.pop()

@@ -1,16 +1,17 @@
-"""One run of programs, forward only.
+"""Execute one run of a network of asyncio programs, without ever going back to an earlier state.
 
-A program cannot be copied, so the *guarded model*, on which `check` works, repeats a program's
-inputs to branch from one of its states. That costs about a hundred times as much as a step on
-*live objects*: real programs that get each input once, without the guards.
+A program cannot be copied. So the model that `check` searches, the *guarded model*, repeats a
+program's inputs to branch from one of its states. That costs about a hundred times as much as a
+step on *live objects*: real programs that get each input once, with no checks of determinism.
 
-* The *executor* (`network.py`, `executor.py`) takes the steps, and the *observer* (`observer.py`)
-  evaluates the properties. `model.py` makes both for one build of the model.
-* A run is repeated from its *origin*, which makes the choices at the start, and its *turns*: steps,
-  each with the options that it chose (`replays.py`).
-* `events.py` lists what can happen next, and `schedule.py` puts that in the natural order.
+* `network.py` and `executor.py` take the steps, and `observer.py` evaluates the properties.
+  `model.py` sets up both for one build of the model.
+* `replays.py` repeats a run from its recorded steps and choices.
+* `events.py` lists what can happen next. `schedule.py` picks the event that comes next if nothing
+  is late or broken, which is the *natural* order.
 * `planned/` follows a plan that leaves the natural order in a few places.
-* `ending.py` has the rule that ends a run which never comes to rest.
-* `calm.py` continues a run on the natural schedule, until its liveness properties settle.
-* `confirmation/` turns a failure into a trace. Until then, a live run has proved nothing.
+* `ending.py` decides when to stop a run that would go on for ever.
+* `calm.py` continues a run in the natural order, to judge its liveness properties.
+* `confirmation/` repeats a failure on the guarded model, which gives a trace. Until then, a live
+  run has proved nothing.
 """

@@ -1,9 +1,10 @@
-"""The *calm phase* of a run: no more faults or deviations, only the natural schedule.
+"""Continue a run without faults or delays, to see whether its liveness properties become true.
 
-A random run says nothing about liveness: its timers fire early, and its messages may wait. So it
-goes on calmly, as a real system does once its faults are over. A planned execution is calm from its
-last deviation on, and goes on here if a property is in doubt. A property has *settled* once it has
-stayed true for a while. `ending.py` says for how long to wait for that.
+A random run says nothing about liveness: its timers fire early, and its messages may wait. So a
+*calm phase* follows, in which messages arrive in order and timers fire on time. A run with planned
+delays and faults is calm after the last of them, and continues here if a property is in doubt.
+
+A property has *settled* once it has stayed true for a while. `ending.py` says how long to wait.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from .ending import EXECUTION, LAST_QUARTER, SETTLING, seconds_to_outlast
 from .replays import LiveRun
 from .schedule import Schedule
 
-MIN_STEPS = EXECUTION.least_steps  # before a property counts as settled
+MIN_STEPS = EXECUTION.least_steps  # the fewest steps in which a property can settle
 # A property counts as settled once it has been true for twice as long as it took to become so.
 SETTLED_FACTOR = 3
 
@@ -42,19 +43,21 @@ class CalmPhase:
         on_step: Callable[[int], None] = lambda _: None,
         schedule: Schedule | None = None,
     ) -> None:
-        """Begin at the run's last state, and evaluate it. A `schedule` may have led there."""
-        self.on_step = on_step  # gets the length so far
+        """Begin the phase at the run's last state. Pass the run's `schedule`, if it has one."""
+        self.on_step = on_step  # called with the phase's length before each step
         self.run = run
         self.executor = run.observer.executor
         self.properties = properties
-        # The steps of the run before the phase.
+        # The number of steps that the run took before the phase.
         self.start = len(run.taken)
         self.schedule = schedule or Schedule(run)
         self.began = self.schedule.now
         self.is_over = False
-        self.longest_fired = dict.fromkeys(self.executor.names, 0)  # a duration, by node
-        self.last_false: dict[str, int] = {}  # by property, the length of the phase then
-        self.awaited_since: dict[tuple[str, int], int] = {}  # by instance of a `leads_to`
+        # Each node's longest timer duration among the timers fired in this phase.
+        self.longest_fired = dict.fromkeys(self.executor.names, 0)
+        # For each property, the length of the phase when the property was last false.
+        self.last_false: dict[str, int] = {}
+        self.awaited_since: dict[tuple[str, int], int] = {}  # when each waiting `leads_to` began
         self.watch()
 
     @property
@@ -78,16 +81,19 @@ class CalmPhase:
 
     @property
     def most_inputs(self) -> int:
-        """The most inputs that one node has had. A node with too many cannot be rebuilt.
+        """The largest number of inputs that any one node has had.
 
-        A node returns to a state by repeating the inputs in its `history`, whose length is limited.
+        A node is restored by repeating the inputs in its `history`, whose length is limited.
         """
         states: Any = self.run.state[: len(self.executor.names)]
         histories = (getattr(state.node, "history", None) for state in states)
         return max((history.length for history in histories if history), default=0)
 
     def extend(self, length: int, seconds: float = inf) -> None:
-        """Go on until the phase is this long, the run fails or ends, or all has settled."""
+        """Take steps until the phase has `length` steps or has lasted `seconds`.
+
+        Stop earlier if the run fails or ends, or if all properties have settled.
+        """
         while self.length < length and self.seconds < seconds and not self.is_over:
             self.on_step(self.length)
             if self.properties and self.length >= MIN_STEPS and not self.unsettled():
@@ -97,8 +103,8 @@ class CalmPhase:
                 if timer.due <= self.schedule.now:
                     longest = self.longest_fired[timer.node]
                     self.longest_fired[timer.node] = max(longest, timer.duration)
-            # With no step left, the properties of final states apply. But a run that is cut off has
-            # not come to rest: its next step raised, or left the model's bounds.
+            # With no step left, check the properties of final states. Skip that if the run was cut
+            # off because its next step raised or left the model's bounds.
             if not has_moved and not self.run.is_cut_off:
                 self.run.check_rest()
             self.is_over = not has_moved or bool(self.run.failures)
@@ -121,11 +127,11 @@ class CalmPhase:
         self.awaited_since = {each: since.get(each, self.length) for each in observer.awaiting}
 
     def unsettled(self, recently: float = 1 / SETTLED_FACTOR) -> list[str]:
-        """Return the properties that were false after this share of the phase, or wait long.
+        """Return the names of the properties that have not settled. A finished run has none.
 
-        With 0.75 and 400 steps, those are the ones that were false after step 300, and each
-        `leads_to` that has awaited a response since step 200. A run that is over has none, since
-        its last state has been judged.
+        A property is listed if it was false after the fraction `recently` of the phase: with 0.75
+        and 400 steps, after step 300. A `leads_to` is listed if it has awaited a response for at
+        least half of the phase.
         """
         names = {name for name, last in self.last_false.items() if last > recently * self.length}
         names |= {key[0] for key, since in self.awaited_since.items() if 2 * since <= self.length}
@@ -140,7 +146,7 @@ def unmet(prop: Property, run: LiveRun) -> bool:
 
 
 class Calm(NamedTuple):
-    """The extent of a calm phase in which a property has not settled."""
+    """The length of a calm phase in which a property has not settled."""
 
     steps: int
     seconds: float
@@ -152,7 +158,7 @@ class Calm(NamedTuple):
 
     @override
     def __str__(self) -> str:
-        """Word the suspicion for the verdict, and admit it if a timer might still have helped."""
+        """Say why the property is suspected to fail, and whether a timer might still help."""
         text = (
             f"it has not settled after a calm phase of {self.steps:,} steps and"
             f" {self.seconds:,.1f} s without faults; no cycle was found, so it still might"
@@ -166,15 +172,14 @@ class Calm(NamedTuple):
 
 
 def longest_calm(phase: CalmPhase) -> int:
-    """Return the length up to which a node can still be built again from its inputs."""
+    """Return the most steps that the phase may have, so that its nodes can still be restored."""
     return min(SETTLING.steps, MAX_RECORDED_INPUTS - MIN_STEPS - phase.start)
 
 
 def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
-    """Raise a property's error of this kind, which would otherwise pass for being unsettled.
+    """Evaluate the unsettled properties again, and let any error of type `kind` propagate.
 
-    A phase takes any exception for "not yet true". `is_flagged` evaluates the property again in the
-    last state, and lets the exception through.
+    The phase takes any exception for "not yet true", which would hide a mistake in a property.
     """
     for prop in phase.properties:
         if prop.kind is PropertyKind.EVENTUALLY_ALWAYS and prop.name in phase.unsettled():
@@ -183,16 +188,16 @@ def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
             except (kind, RebuildModel):
                 raise
             except Exception:
-                continue  # it may raise in a state that does not last
+                continue  # a property may raise in a transient state
 
 
 def lengthen(phase: CalmPhase) -> list[str]:
-    """Extend a phase until its properties settle, and return those that never do.
+    """Extend a phase until its properties settle, and return the names of those that never do.
 
-    A phase that stays below the bound's least steps is too short to suspect anything.
+    A phase of fewer than `SETTLING.least_steps` steps is too short to judge, and returns no names.
     """
     phase.extend(min(SETTLING.least_steps, longest_calm(phase)))
-    # After so many steps, an invalid result is a mistake in the property.
+    # A property that still raises ModelError this late has a mistake in it.
     refuse_results(phase, ModelError)
     phase.extend(longest_calm(phase), SETTLING.seconds)
     # Frequent timers may have filled the phase before a slow one has had its effect.

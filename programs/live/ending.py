@@ -1,19 +1,21 @@
-"""The one rule that ends a run which never comes to rest.
+"""Decide when to stop a run of programs that would otherwise go on for ever.
 
-A heartbeat looks like a loop that gives up after fifty attempts, until that one gives up. So no run
-shows that a loop is endless, and each has to stop at a *bound*:
+A heartbeat looks like a loop that gives up after fifty attempts, until that loop gives up. So no
+run can show that a loop is endless, and each run has to stop at a `Bound`.
 
-    A stretch of a run is *long* once it has many steps, or has lasted for a long time. The run
-    ends when the stretch is long and no timer is *awaited*, or else at the stretch's last step.
+A bound applies to a `Stretch`, the part of a run since some moment. The stretch is *long* once it
+has enough steps or seconds. The run ends when the stretch is long and no timer is *awaited*, or at
+the latest at `last_step`. A timer is awaited until it has fired or been cancelled a few times. A
+planned run may also await a count that nears its limit (`planned/approaches.py`).
 
-A timer is awaited until it has had its rounds. A gate also awaits a count that nears its limit
-(`planned/approaches.py`). The more depends on a stretch, the larger its bound:
+The more depends on a stretch, the larger its bound:
 
-* QUIET: only loops that are known to be endless have run, or only time has passed. That ends most
-  planned executions (`planned/routine.py`), and a run of the diagnosis.
-* EXECUTION: since the last deviation. A timer that still recurs then counts as endless.
-* SETTLING: since a liveness property is in doubt. If it is still unmet in the last quarter, it is
-  suspected (`calm.py`), in a planned execution as in a random run.
+* QUIET counts while only loops known to be endless run, or only time passes. It ends most planned
+  runs (`planned/routine.py`), and the runs of `programs/diagnosis/`.
+* EXECUTION counts from the last injected delay or fault. A timer that still recurs at its end is
+  taken to be endless.
+* SETTLING counts while a liveness property is in doubt. A property that is still unmet in the last
+  quarter is suspected to fail (`calm.py`).
 """
 
 from __future__ import annotations
@@ -29,20 +31,20 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from .timers import Site, Timer
 
 HOUR = 3_600 * MICROSECONDS  # a timer that is further away is not awaited for its first round
-FURTHEST = 32 * 24 * HOUR  # to which the clock jumps for a deadline
-MOST_STEPS = MAX_RECORDED_INPUTS - 1_000  # of a whole run; beyond, no node could be restored
-ROUNDS = 2  # after which a timer has *repeated*
-MANY_ROUNDS = 32  # that a protocol may count, as in "give up after 15 missed heartbeats"
-LAST_QUARTER = 0.75  # what still happens after this share of a stretch shows no sign of ending
+FURTHEST = 32 * 24 * HOUR  # the clock never jumps to a deadline later than this
+MOST_STEPS = MAX_RECORDED_INPUTS - 1_000  # in a longer run, no node could be restored
+ROUNDS = 2  # a timer has *repeated* once it has fired or been cancelled this often
+MANY_ROUNDS = 32  # the most that a protocol is expected to count, as in "15 missed heartbeats"
+LAST_QUARTER = 0.75  # what still happens after this fraction of a stretch seems endless
 
 
 @dataclass
 class Bound:
-    steps: int  # that make a stretch long
-    seconds: int  # that do so too, if it has the `least_steps`
+    steps: int  # a stretch with this many steps is long
+    seconds: int  # a stretch that lasts this long is also long, if it has `least_steps` steps
     least_steps: int = 0
     last_step: int = maxsize
-    reach: int = HOUR  # within which a timer is awaited
+    reach: int = HOUR  # a timer is awaited only if due this soon after the stretch began
 
     def is_long(self, steps: int, seconds: float = 0) -> bool:
         return steps >= self.steps or (steps >= self.least_steps and seconds >= self.seconds)
@@ -63,7 +65,7 @@ CALM_BOUND = (
 
 
 def quiet_bound(may_poll: bool) -> Bound:
-    """A loop that reads its clock may watch a deadline, as of a lease, so it gets more time."""
+    """Return QUIET, or a bound with more seconds if a loop may poll its clock for a deadline."""
     return Bound(QUIET.steps, EXECUTION.seconds) if may_poll else QUIET
 
 
@@ -73,7 +75,7 @@ class Stretch:
     def __init__(self, began: int) -> None:
         self.began = began
         self.steps = 0
-        self.rounds: Counter[tuple[str, Site]] = Counter()  # how often it fired or was cancelled
+        self.rounds: Counter[tuple[str, Site]] = Counter()  # firings and cancellations by timer
 
     def seconds(self, now: int) -> float:
         return (now - self.began) / MICROSECONDS
@@ -85,15 +87,16 @@ class Stretch:
         return not self.has_repeated(timer) and timer.due <= self.began + reach
 
     def steps_until(self, time: int, now: int) -> float:
-        """Estimate the further steps, at the pace so far."""
+        """Estimate the number of steps from `now` until `time`, at the pace so far."""
         return (time - now) * self.steps / max(1, now - self.began)
 
 
 def seconds_to_outlast(timer: Timer, longest_fired: int) -> float:
-    """Return for how long a timer is awaited before a liveness property is suspected.
+    """Return the seconds to wait for a timer before a liveness property is suspected to fail.
 
-    It is taken to recur if its node has fired one of at least half its duration. Any other gets a
-    second round's time, so that its effect shows.
+    The timer seems periodic if its node has fired a timer at least half as long (`longest_fired`).
+    It then gets MANY_ROUNDS times its duration. Any other timer gets twice its duration, so that
+    its effect shows.
     """
     if timer.duration >= LONGEST_SECONDS * MICROSECONDS:
         return 0

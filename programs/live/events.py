@@ -1,7 +1,10 @@
-"""What can happen next in a state of a live run, in terms that a schedule can order.
+"""List what can happen next in a run of asyncio programs, so that a schedule can pick from it.
 
-A step of the model is too coarse for that: one `timeout` step stands for all timers and jobs of a
-node, and one `relink` step for all its dials. So an *event* is a step with its first choice made.
+A step of the model is too coarse for that. One `timeout` step stands for all timers and executor
+jobs of a node, and one `relink` step for all its *dials* (attempts to connect). So an *event* is a
+step with its first choice made, such as which timer fires.
+
+An event's *serial* tells its age: serials are handed out as events first appear.
 """
 
 from __future__ import annotations
@@ -37,7 +40,7 @@ ENVIRONMENT: Source = ("environment",)
 
 
 class Rank(IntEnum):
-    """The natural order of events."""
+    """The priority of an event in a run in which nothing goes wrong. The lowest comes first."""
 
     RESUME = 0  # a paused loop
     JOB = 1
@@ -59,13 +62,13 @@ class EventKey(NamedTuple):
 
 
 class Event(NamedTuple):
-    """Something that may be enabled. Only to take or probe it tells for sure."""
+    """One thing that may happen next. Only trying its step shows whether it is enabled."""
 
     rank: Rank
     key: EventKey
     step: int
     source: Source
-    node: str | None  # whose input it is, if anyone's
+    node: str | None  # the node that gets the event as input, if any
     script: Script = ()
     wait: int = 0  # the microseconds until it is due
     serial: int = 0  # lower for what has waited longer
@@ -73,28 +76,28 @@ class Event(NamedTuple):
     is_unordered: bool = False  # whether later messages of its source can overtake it
 
 
-# Turns the draft of a step's events into those that it has in a state, at a time.
+# A function that takes a step's template event, a state and the time, and gives the step's events.
 Completion = Callable[[Event, Any, int], Iterable[Event]]
 
 
 class EventLister:
-    """Lists the events of each state of one run in turn, and remembers since when they wait."""
+    """Lists the events in each state of one run, and remembers how long each event has waited."""
 
     def __init__(self, executor: SamplingExecutor, timers: PendingTimers) -> None:
         self.executor = executor
         self.layout = executor.layout
         self.timers = timers
-        # With the common clock, these are no candidates until a timer is due.
+        # `executor.candidates` omits timeout steps until a timer is due, so `events` adds them.
         steps = [*enumerate(executor.model.steps)]
         self.timeout_steps = [index for index, step in steps if step.action in TIMEOUTS]
-        # Only a delay takes these, so they are listed in no state. The shortest comes first.
+        # Only an injected delay takes the short waits, so they are never listed. Shortest first.
         self.short_waits = [i for i, step in steps if step.action == WAIT and i != executor.tick]
-        # This is no event of the network, so it is not listed either.
+        # The step that renews the budget of concurrent moves is not listed either.
         self.renewal = executor.indices.get((RENEW, ()))
         self.unlisted = {*self.short_waits, self.renewal}
         self.drafts: dict[int, tuple[Event, Completion]] = {}  # by step
         self.counter = count(1)
-        # By queue and then by serial, what waits in this state, and what did in the previous one.
+        # The waiting items of this state and of the previous state, by queue and then by serial.
         self.waiting: dict[Source, dict[int, object]] = {}
         self.earlier: dict[Source, dict[int, object]] = {}
 
@@ -137,7 +140,7 @@ class EventLister:
         return frozenset(self.waiting.get(source, ()))
 
     def draft(self, index: int) -> tuple[Event, Completion]:
-        """Return what a step's events have in common in all states, and what completes that."""
+        """Return a template for a step's events, and the function that fills it in for a state."""
         step = self.executor.model.steps[index]
         named = dict(step.arguments)
         key = EventKey(step.action, step.arguments)
@@ -190,7 +193,10 @@ class EventLister:
             )
 
     def requests(self, node: str, event: Event, state: Any, _now: int) -> Iterator[Event]:
-        """Yield a program's dials and datagrams up to its first close, which none overtakes."""
+        """Yield a program's queued dials and datagrams, up to and including its first close.
+
+        Nothing may overtake a close.
+        """
         queue = state[self.layout.slot["wish", node, ""]]
         for position, serial in enumerate(self.serials(event.key, queue)):
             (send,) = sends_of(queue[position])
@@ -218,7 +224,8 @@ class EventLister:
         queue = stream.in_flight(state[self.layout.slot[stream.slot]])
         if not queue:
             return
-        # A connection changes its slot when it or an older one ends, but keeps its number.
+        # Identify the connection by its number, which stays the same. Its place in the state
+        # changes when it or an older connection ends.
         if number is None and ("ends", *channel) in self.layout.slot:
             ends = state[self.layout.slot["ends", *channel]]
             number = [end.peer_number for end in ends if end.peer_number is not None][stream.lane]

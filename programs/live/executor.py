@@ -1,14 +1,14 @@
-"""Take the steps of sampled runs, in such a way that each can be taken again.
+"""Execute the steps of a run of asyncio programs, and record its choices for later replay.
 
-A step may make choices: which timer fires, whether a write is cut, what `random` returns. Its
-*script* is the index of the option that it took at each, and option 0 is the usual case.
+A step may make choices: which timer fires, whether a write is cut, what `random` returns. The
+step's *script* has the index of the option taken at each choice. Option 0 is the usual case.
 
-The model has a compiled step for everything, which `fire` takes. The base class has faster
-*shortcuts* for the common ones, but a run is replayed without them. Hence the invariant: after
-`take`, `scripts.taken` is the script with which the compiled step does the same.
+The model has a *compiled step* for every action. The executor's base class has faster *shortcuts*
+for common actions, but a run is replayed without them. So after `take`, `scripts.taken` must be the
+script with which the compiled step has the same result.
 
 A *live* node is one real object, and its *history* is the linked list of its inputs, the latest
-first. The *runtime* is the virtual loop and kernel on which a program runs.
+first. The *runtime* is the virtual event loop and kernel on which a program runs.
 """
 
 from __future__ import annotations
@@ -40,11 +40,11 @@ from .scripts import OrderedScripts
 from .set_orders import OrderChoosingNode
 
 START_OPTIONS = ("whole", "cut short by a crash")
-START_RATE = 3 / 4  # so many of the runtime's choices are random in a first step
+START_RATE = 3 / 4  # the fraction of the runtime's choices that are random in a first step
 
 
 class CannotStart(Unrepeatable):
-    """The nodes cannot start with these choices, such as a crash within a start without effects."""
+    """The start script is impossible, e.g. it crashes a node midway in a start without effects."""
 
 
 class UnfrozenState(ProgramState, SampledState):
@@ -66,10 +66,9 @@ class UnfrozenState(ProgramState, SampledState):
     def rebuild(self, handled: InputLog | None = None) -> None:
         """Bring an object to this earlier state, by giving it the inputs that it lacks.
 
-        A step property needs each state once more, after the node has left it. So a second object
-        trails the node, and needs one input for each step instead of all.
-
-        `handled` describes the node's own object, which stays where it is, so it is ignored.
+        A property of steps needs each state once more, after the node has left that state. So a
+        second object trails the node, and needs only one input per step. The node's own object
+        stays where it is, so `handled`, which describes that object, is ignored.
         """
         trailing = self.objects.trailing
         live = trailing.get(self.name)
@@ -84,7 +83,7 @@ class UnfrozenState(ProgramState, SampledState):
 class UnfrozenObjects(KnownObjects):
     def __init__(self, classes: ClassNodes, choose: Chooser, scripts: OrderedScripts) -> None:
         super().__init__(classes, choose)
-        self.scripts = scripts  # are told which call makes a choice
+        self.scripts = scripts  # `UnfrozenState` tells these which call is choosing
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
 
     @property
@@ -98,7 +97,7 @@ class UnfrozenObjects(KnownObjects):
 
     @override
     def state_of(self, live: LiveNode) -> SampledState:
-        """Treat each state as new. To recognize one of a program costs more than many steps."""
+        """Return a new state object, since recognizing a known state costs more than many steps."""
         return UnfrozenState(self, live)
 
 
@@ -109,8 +108,8 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         # The index of the step that lets time pass, if the model has one.
         self.tick = None if model_tick(self.model) is None else len(self.model.steps) - 1
         self.indices = {(s.action, s.arguments): n for n, s in enumerate(self.model.steps)}
-        # How often a choice is random, and not its first option: for those of the runtime, such as
-        # cutting a write, and for the user's. Each run sets them.
+        # The probability that a choice is random instead of option 0: first for the runtime's
+        # choices, such as cutting a write, then for the user's. Each run sets both.
         self.rates: tuple[float, float] | None = None
 
     @override
@@ -155,8 +154,8 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
     def start(self) -> State:
         """Start the nodes, with the runtime's choices random more often than in later steps.
 
-        One such choice pauses a busy loop, so that the next input overlaps its work. A first step
-        offers that only once, so at a low rate hardly any run would have an overlap at start-up.
+        One of those choices pauses a busy event loop, so that the next input overlaps its work. A
+        first step offers that pause only once, so at a low rate hardly any run would take it.
         """
         self.use(self.random_scripts)
         rates = self.rates
@@ -175,7 +174,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
-        """Yield the outcomes of a step. An idle tick has none, so that a run can come to rest.
+        """Yield the outcomes of a step. A tick that changes nothing has none, so that runs can end.
 
         A tick lets time pass in a network with a `latency`, and could do so for ever.
         """
@@ -185,7 +184,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         return super().successors(state, index, script)
 
     def after_jump(self, state: State, microseconds: int) -> State:
-        """Return the state in which the common clock has moved on, past any deadlines."""
+        """Return `state` with the shared clock advanced by `microseconds`, past any deadlines."""
         assert self.tick is not None
         self.scripts.taken = []
         self.layout.calls = []
@@ -194,13 +193,13 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         return after
 
     def is_timeless(self, state: Any, tick: int) -> bool:
-        """Return whether a tick would change nothing, although it gives each program an input.
+        """Return whether the step `tick`, which lets time pass, would change nothing.
 
-        That input makes a state look new. So each node is asked whether time matters to it. Then
-        the step `tick` is taken while `probing`, which leaves programs alone, to see whether it
-        changes anything else, such as a message's delay. `ExactTuple` compares types too.
+        A tick is an input to each program, so the state always looks new. Instead, each node is
+        asked whether time matters to it. Then the tick is taken while `probing`, which runs no
+        program, to see whether anything else changes, such as a message's delay.
         """
-        if self.layout.learned.has_common_clock:  # its step disables itself
+        if self.layout.learned.has_common_clock:  # that clock's step disables itself
             return False
         nodes = (value.node for value in state[: len(self.names)] if is_snapshot(value.node))
         if not all(node.restore()._ignores_ticks() for node in nodes):
@@ -212,13 +211,11 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
     def try_options(
         self, index: int, slot: int, event: str, state: State, options: list[Any]
     ) -> State | None:
-        """Fire one of a node's timers, or do one of its actions.
+        """Fire one of a node's timers or actions. Return the next state, or None if it is disabled.
 
-        Only the compiled step records which one it picks, and knows whether a *patient* timer,
-        which waits for messages in flight, may fire.
-
-        `options` are those of the node in `slot`, and `event` names their handler. Returns the
-        state after step `index`, or None if it is disabled.
+        `options` are the timers or actions of the node in `slot`, and `event` names their handler.
+        The compiled step is used if there are several, since only it records the pick. It is also
+        used for a *patient* timer, which must wait for the messages in flight.
         """
         if len(options) > 1 or (event == "timeout" and PATIENT_CLOCK in options):
             return self.fire(state, index)
@@ -226,10 +223,10 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
-        """Let the compiled step route what a shortcut's handler has sent, and join both scripts.
+        """Complete a shortcut: let the compiled step route what the handler has sent.
 
-        `outcomes` is what `call` has given, so the handler does not run again. The compiled step
-        begins a new script, which would lose the handler's choices.
+        `outcomes` is the result of `call`, so the handler does not run again. The compiled step
+        begins a new script, so the handler's choices are put back in front of it.
         """
         chosen = self.scripts.taken
         try:
@@ -247,14 +244,14 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         return self.scripts.taken[-1]
 
     def choose_by_script(self, options: Sequence[Any]) -> int:
-        """As `choose`, in a compiled step. A script that is being replayed overrides the draw."""
+        """Return the index of an option in a compiled step: the script's, or else a random draw."""
         return self.scripts.choose(options, self.drawn(options))
 
     def drawn(self, options: Sequence[Any]) -> int | None:
-        """Return the index of an option by `rates`, if there are any.
+        """Draw the index of an option, or return None if `rates` is not set.
 
-        At a rate of 1/4, a quarter of the choices are uniform, and the others take option 0. The
-        runtime's own choices are those that offer a `range`.
+        At a rate of 1/4, a quarter of the choices are uniform, and the others take option 0. A
+        choice counts as the runtime's if its options are a `range`.
         """
         if self.rates is None:
             return None
@@ -264,10 +261,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
 
 def continues(history: InputLog, start: InputLog | None) -> bool:
-    """Return whether `history` has all the inputs of `start`, and more.
-
-    It goes back to the length of `start`, where both must share the very same entry.
-    """
+    """Return whether `history` extends `start` by at least one input, comparing by identity."""
     earlier = history.earlier
     while earlier is not None and start is not None and earlier.length > start.length:
         earlier = earlier.earlier

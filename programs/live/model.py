@@ -1,4 +1,8 @@
-"""One build of a model on live objects: all that a search needs in order to execute runs."""
+"""Set up what a search needs to run asyncio programs: an executor and an observer of properties.
+
+The executor takes steps on real (*live*) objects. Both parts serve one build of the model, and are
+made anew when the model is rebuilt.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +24,17 @@ MakeObserver = Callable[[SamplingExecutor, Sequence[Property]], ProgramObserver]
 
 
 class OwnRandom(Random):
-    """Keeps the methods that a program's step replaces with ones that must inspect the stack."""
+    """A `Random` that keeps the original methods, which are patched during a program's step.
+
+    The patched methods must inspect the stack.
+    """
 
     random = Random.random
     getrandbits = Random.getrandbits
 
 
 class LiveModel:
-    """The executor for the builder's latest model, and an observer of what `ledger` still seeks."""
+    """The executor of the latest model, and an observer of the properties still being checked."""
 
     def __init__(
         self,
@@ -36,7 +43,10 @@ class LiveModel:
         make_observer: MakeObserver = ProgramObserver,
         trusts_properties: bool = True,
     ) -> None:
-        """Without `trusts_properties`, a node is built anew once a property has seen it."""
+        """Make the executor and the observer.
+
+        Without `trusts_properties`, a node is built anew after a property has seen it.
+        """
         self.builder = builder
         self.ledger = ledger
         self.make_observer = make_observer
@@ -55,10 +65,10 @@ class LiveModel:
         return [prop for prop in self.ledger.pending_properties() if prop.kind in CYCLE_KINDS]
 
     def guarded(self, execute: Callable[..., T], *arguments: object) -> T:
-        """Call a function that takes steps. It must start its run afresh, and may be called twice.
+        """Return `execute(*arguments)`, called under the guards that keep programs isolated.
 
-        The guards repeat it if it has changed a global that the programs still shared. Garbage
-        collections are held back, since their finalizers would change a live program.
+        `execute` must start a new run: it is called again if it changes a global that the programs
+        still share. Garbage collection is held back, since finalizers would change a live program.
         """
         guards = self.executor.objects.classes.guards
         with self.builder.system.runtime.stepping():

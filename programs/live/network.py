@@ -1,9 +1,9 @@
-"""Execute a network with programs on live objects, for the audit and for `search`.
+"""Adapt the executor of ordinary node objects to asyncio programs, for `search` and the audit.
 
-A *live* node is one real object that gets its inputs in turn. To bring it back to an earlier state,
-a new object must get all those inputs again, which for a program takes milliseconds each. To
-compare two of its states is as slow. These classes give the answers of their bases, but avoid both.
-The network may have plain nodes too, for which they change nothing.
+A *live* node is one real object that gets its inputs in turn. To return it to an earlier state, a
+new object must get all those inputs again, which takes a program milliseconds each. Comparing two
+states of a program is as slow. The subclasses here give the same answers as their bases, but avoid
+both costs. They change nothing for nodes that are not programs.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ from roamcheck.programs.segments import Segment
 
 
 def is_program(node: object) -> bool:
-    """Tell a program, or a state of one, from the plain nodes of its network."""
+    """Return whether `node` is a program or a state of a program, rather than a plain node."""
     return is_program_type(node_class(node))
 
 
 class ProgramState(LiveState):
     def __init__(self, objects: LiveObjects, live: LiveNode) -> None:
-        """Note a program's timers now, since to ask for them later might mean going back.
+        """Record a program's timers now, since asking later might mean restoring this state.
 
         A plain node must be asked, because its `timers` method may list more than it has set.
         """
@@ -45,7 +45,7 @@ class ProgramState(LiveState):
 
 
 class ProgramWire(Wire):
-    """What a socket sends is immutable, so neither its sender nor its receiver needs a copy."""
+    """Passes a socket's `Segment` from sender to receiver without a copy, since it is immutable."""
 
     @override
     def pack(self, message: Any, noun: str = "message") -> Any:
@@ -75,7 +75,8 @@ class ProgramCompiler(LiveCompiler):
     def respond(self, state: NodeState, call: HandlerCall) -> tuple[tuple[NodeState, Any], ...]:
         """Return the node's next state and its sends, or nothing if it defers the call.
 
-        A program never defers. So a probe leaves it as it is, and it need not be brought back.
+        While `is_probing`, a program is not run: it never defers, so the step is known to be
+        enabled.
         """
         if self.is_probing and is_program(state.node):
             # One outcome, with no sends. As after a real call, the timers' countdowns are left off.
@@ -84,7 +85,7 @@ class ProgramCompiler(LiveCompiler):
 
     @override
     def timers(self, state: Any) -> Mapping[str, float]:
-        """Each step asks several times, and a program's state has them sorted already."""
+        """Return a node's timers. This is called often, so a program's are sorted in advance."""
         node = state.node
         if state.up and isinstance(node, ProgramState) and node.is_program:
             return node.timers()
@@ -94,9 +95,9 @@ class ProgramCompiler(LiveCompiler):
 class ProgramStepProperty(DirectStepProperty):
     @override
     def both(self, node: object, has_changed: Test, is_false: Test) -> bool:
-        """A step property fails if it is false for a step that has changed the node.
+        """Return whether a step has changed the node and the property is false for that step.
 
-        A program has thousands of parts to compare, so the property is asked first.
+        A program has thousands of parts to compare, so its property is tested first.
         """
         if is_program(node):
             return is_false() and has_changed()

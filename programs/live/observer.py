@@ -1,11 +1,12 @@
-"""Evaluate the properties along a run of programs on live objects.
+"""Evaluate the properties along a run of asyncio programs.
 
-The base class recognizes states, to skip those that have passed and to notice cycles. To compare
-two states of a program costs many steps, so this one never does.
+The base class recognizes states that recur, to skip them and to notice cycles. `ProgramObserver`
+does not, since comparing two states of a program costs as much as many steps.
 
-Each program has its own values of the globals. A *proper* evaluation shows a property those values,
-which is slow. So most states are only *screened*, by plain calls. That may miss a failure, but
-cannot invent one: whatever it suspects is evaluated properly, by the executor's `is_flagged`.
+Each program has its own values of the globals. A *proper* evaluation (`is_flagged`) swaps those
+values in for the property, which is slow. So most states are only *screened*, by calling properties
+without the swap. Screening may miss a failure, but cannot invent one, since each *suspect* that it
+names is then evaluated properly.
 """
 
 from __future__ import annotations
@@ -30,16 +31,16 @@ STATES_PER_FULL_EVALUATION = 32  # the others are screened
 
 class ProgramObserver(Observer):
     executor: SamplingExecutor
-    seeks_errors = True  # whether an exception is news, since `no_exception` has no trace yet
+    seeks_errors = True  # whether to report exceptions; False once `no_exception` has a trace
 
     def __init__(self, executor: SamplingExecutor, properties: Sequence[Property]) -> None:
         """Sort out which of the `properties` can be screened.
 
-        `awaits_rest` has the run call `suspects_at_rest` wherever the nodes may have stopped.
+        `awaits_rest` makes the run call `suspects_at_rest` wherever the nodes may have stopped.
         `of_steps` names the properties that compare two consecutive states.
         """
         super().__init__(executor, properties)
-        self.awaits_rest = True  # a task's exception that nobody has retrieved counts only then
+        self.awaits_rest = True  # a task's unretrieved exception counts only once the nodes stop
         nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
         self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
         self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
@@ -59,12 +60,10 @@ class ProgramObserver(Observer):
 
     @override
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
-        """Return the properties that the run's next state, or the step to it, violates.
+        """Return the properties that `state`, or the step to it, violates, and the goals it meets.
 
-        A goal that is met counts too. A suspect that passes is noted in `asserting`, so that
-        screening no longer takes its result of None for a failure.
-
-        `is_node_step` serves only the base class, which uses it to notice nodes that idle.
+        A suspect that passes its proper evaluation is added to `asserting`, so that screening no
+        longer takes its result of None for a failure. `is_node_step` is unused here.
         """
         executor = self.executor
         before = self.state
@@ -72,7 +71,7 @@ class ProgramObserver(Observer):
         # Track the triggers that still lack a response. They are judged when the run ends.
         for name in self.leads_to:
             self.update_awaiting(name, state)
-        # Evaluate all properly now and then, to catch what the screening misses.
+        # Evaluate all properties properly now and then, to catch what screening misses.
         is_full = not self.has_groups or not self.visits % STATES_PER_FULL_EVALUATION
         self.visits += 1
         suspects = self.of_states if is_full else self.screen(before, state)
@@ -85,10 +84,11 @@ class ProgramObserver(Observer):
     def screen(self, before: Any, state: Any) -> list[str]:
         """Return the properties that need a proper evaluation, with the programs' own globals.
 
-        To find out whose globals a property of several programs reads takes many times its call. So
-        one that has never been seen to read any is first called as it is. A *group* has the calls
-        of properties that read the same nodes, and is skipped unless one of those has changed. The
-        `general` properties are in no group, and are always suspects.
+        For a property of several programs, working out whose globals it reads is slow. So such a
+        property is first called without the swap, unless it is known to read a global.
+
+        Calls that read the same nodes form a *group*, which is skipped unless one of those nodes
+        has changed. The `general` properties are in no group, and are always returned.
         """
         # Which properties apply depends on the nodes' classes. `begin` forms the groups anew.
         if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):
@@ -108,11 +108,10 @@ class ProgramObserver(Observer):
         return [name for name in self.of_states if name in suspects]
 
     def plain_suspects(self, state: Any, group: Group, plain: list[Instance]) -> list[str]:
-        """Call properties as they are. They are refused any clock, which makes them suspects.
+        """Call the properties `plain` without swapping in globals, and return the suspects.
 
-        `plain` are calls of properties on the nodes of `group`. The inherited `suspects` makes
-        them, and names those that raise or give an unusual result. `seen` intercepts the clocks
-        meanwhile. Its `refusal` does not tell who read one, so all are then returned.
+        A suspect raises or gives an unusual result. Reading a clock is refused meanwhile. If any
+        property tries, all are returned, since `seen.refusal` does not tell which.
         """
         for slot in group.slots:  # this may run steps, at whose end the real clocks return
             state[slot].node.restore()
@@ -132,10 +131,10 @@ class ProgramObserver(Observer):
 
     @override
     def suspects_at_rest(self, state: Any) -> list[str]:
-        """Return what fails if the run rests here, such as a task whose error nobody retrieved.
+        """Return the properties that fail if the run ends in this state.
 
-        The base class evaluates `when_quiescent`. A task's error counts only now, since another
-        task might still have awaited it.
+        The base class evaluates `when_quiescent`. This adds `no_exception` if a task's error was
+        never retrieved. Earlier, another task might still have awaited that task.
         """
         has_error = any(self.dead_tasks(state))
         return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)

@@ -1,9 +1,11 @@
-"""Take the steps of a live run again, with some left out, to find a shorter run that fails.
+"""Record a run of asyncio programs, replay it, and shrink it to a shorter run that still fails.
 
-Plain nodes are shrunk on the state graph, where a repeated step is a lookup, by trying every edit.
-Here each attempt runs its programs from the start. So this is plain delta debugging, with a budget.
+A run is recorded as its *origin*, which fixes the choices made while the nodes start, and its
+*turns*. A turn is a step together with its *script*, the option taken at each choice. Any list of
+turns can be replayed, since a turn that is not enabled is skipped.
 
-Any list of turns can be replayed, since one that is not enabled is skipped.
+Runs of other nodes are shrunk by trying every edit, because their steps are memoized. Here each
+attempt runs the programs from the start. So this is plain delta debugging, with a budget.
 """
 
 from __future__ import annotations
@@ -26,16 +28,17 @@ from roamcheck.nodes.errors import HandlerError
 from .observer import ProgramObserver
 from .scripts import ScriptedStart
 
-# The steps that may be executed without success: a fixed number, and more for each of the run's.
+# Shrinking gives up after this many steps without success, plus PATIENCE_PER_STEP for each step of
+# the run.
 PATIENCE = 6_000
 PATIENCE_PER_STEP = 8
-TOTAL_FACTOR = 3  # how many times that much may be executed in all
+TOTAL_FACTOR = 3  # the whole shrinking may take this many times as many steps
 START_COST = 5  # starting the programs takes about as long as this many steps
-FIRST_OPTIONS = (0,) * 100  # for the choices that a script lacks; a loop then does not pause
+FIRST_OPTIONS = (0,) * 100  # pads a script, so that further choices take the usual option
 
 
 class RandomStart(NamedTuple):
-    """The origin of a random run. The same random numbers choose otherwise at other rates."""
+    """The origin of a random run: the generator's state, and how often choices are random."""
 
     random_state: tuple[Any, ...]
     rates: tuple[float, float] | None
@@ -51,16 +54,16 @@ class Turn(NamedTuple):
     script: tuple[int, ...]
 
 
-# The number of steps that executing some turns took, and the turns that show the failure, if any.
+# The result of trying some turns: the steps spent, and the turns that fail, or None if none do.
 Attempt = tuple[int, Sequence[Turn] | None]
 
 
 @dataclass
 class LiveRun:
-    """A run on live objects that can go on, for as long as `observer` sees no other.
+    """A run on real program objects. It can be continued until `observer` is used for another run.
 
-    `taken` has each step with the state after it. `failures` names the properties that fail at its
-    end. The observer's `visit` evaluates them, and must see every state in order.
+    `taken` has each step with the state after it. `failures` names the properties that fail at the
+    run's end. The observer's `visit` evaluates them, and must see every state in order.
     """
 
     observer: ProgramObserver
@@ -70,12 +73,12 @@ class LiveRun:
     turns: list[Turn] = field(default_factory=list)  # one more than `taken` if the last has raised
     failures: Sequence[str] = ()
     is_cut_off: bool = False  # whether an enabled step has raised, or left the bounds
-    has_raised: bool = False  # tells those two apart
-    exception: str = NO_EXCEPTION  # the summary of what it has raised
+    has_raised: bool = False  # whether the run was cut off by an exception
+    exception: str = NO_EXCEPTION  # a summary of the exception that a step raised
 
     @classmethod
     def begin(cls, observer: ProgramObserver, origin: Origin) -> LiveRun:
-        """Start the nodes. The choices made meanwhile are in no turn; `origin` repeats them."""
+        """Start the nodes, making the choices that `origin` fixes, and return the new run."""
         executor = observer.executor
         observer.reset()
         if isinstance(origin, ScriptedStart):
@@ -93,7 +96,7 @@ class LiveRun:
     def replay(
         cls, observer: ProgramObserver, origin: Origin, turns: Sequence[Turn], name: str
     ) -> LiveRun:
-        """Take those of the turns that are enabled, until the property `name` fails."""
+        """Return a new run that takes each enabled turn, until the property `name` fails."""
         run = cls.begin(observer, origin)
         # A turn that raises has no entry in `taken`. Unless that is the failure sought, it is
         # deleted, and the run goes on as if it had been disabled.
@@ -111,7 +114,10 @@ class LiveRun:
         return run
 
     def take_when_due(self, turn: Turn) -> None:
-        """Take a turn from a model with separate clocks, where a timeout needed no wait."""
+        """Take a turn. If it is a timeout that is not due yet, first let time pass until it is.
+
+        The turn may come from a model with a clock for each node, where timeouts need no wait.
+        """
         executor = self.observer.executor
         is_timeout = executor.model.steps[turn.step].action in TIMEOUTS
         while not self.take(turn.step, (*turn.script, *FIRST_OPTIONS)):
@@ -144,10 +150,10 @@ class LiveRun:
         return self.turns[-1].step if len(self.turns) > len(self.taken) else None
 
     def take(self, step: int, script: tuple[int, ...] = ()) -> bool:
-        """Take a step if it is enabled. The executor makes the choices beyond `script`.
+        """Take a step if it is enabled, and return whether the run has a new state.
 
-        Returns whether the run has a new state. It has none if the step raises or leaves the
-        model's bounds. The turn records `scripts.taken`, all the choices that were really made.
+        There is no new state if the step raises or leaves the model's bounds. The executor makes
+        the choices beyond `script`, and the recorded turn has all choices.
         """
         executor = self.observer.executor
         try:
@@ -181,7 +187,10 @@ class LiveRun:
 
 
 class LiveShrinker:
-    """Holds the shortest failing turns so far, in `best`. `nodes_of` names those of a step."""
+    """Shortens a failing list of turns, and keeps the shortest so far in `best`.
+
+    `nodes_of` returns the nodes that a step involves.
+    """
 
     def __init__(
         self,
@@ -193,8 +202,8 @@ class LiveShrinker:
         self.best = turns
         self.attempt = attempt
         self.nodes_of = nodes_of
-        self.tried: set[int] = set()  # hashes; similar steps make many deletions equal
-        self.budget = self.patience()  # the steps that are left until the next success
+        self.tried: set[int] = set()  # hashes of tried lists, since many deletions give equal ones
+        self.budget = self.patience()  # the steps that may still be spent without a success
         # The steps that are left in all. Unlike `budget`, a success does not renew them.
         self.total = TOTAL_FACTOR * self.budget
 
@@ -259,6 +268,6 @@ class LiveShrinker:
         for a, b in combinations(range(len(best)), 2):
             if self.budget <= 0:
                 return
-            # Such as a send and its delivery, or a crash and its restart.
+            # Examples of such pairs are a send and its delivery, or a crash and its restart.
             if self.nodes_of(best[a].step) & self.nodes_of(best[b].step):
                 yield [*best[:a], *best[a + 1 : b], *best[b + 1 :]]

@@ -1,10 +1,12 @@
-"""The *natural schedule*: the order of events in a healthy system with a fast network.
+"""Pick the next event of a run as a healthy system with a fast network would.
 
-Ready work comes first, then the messages in the order in which they were sent, then restarts and
-heals, and then the timer that is due first. Nothing but the wait for a timer takes time.
+In this *natural* order, work that is ready comes first. Messages follow, in the order in which they
+were sent, then restarts and heals, and then the earliest timer. Only waiting for a timer takes
+time.
 
-That alone would be unfair, since endless traffic would stop the time. So once the network has been
-busy for long, each step counts as a millisecond, and whatever is due by then takes turns.
+With that rule alone, endless traffic would stop the clock and starve the timers. So once the
+network has been busy for long, each step counts as a millisecond. All events that are due by then
+are taken oldest first.
 """
 
 from __future__ import annotations
@@ -19,19 +21,19 @@ from .network import is_program
 from .replays import LiveRun
 from .timers import PendingTimers
 
-INSTANT_STEPS = 100  # in a row, which take no time
-STEP_MICROSECONDS = 1_000  # for each further one
+INSTANT_STEPS = 100  # this many steps in a row take no time
+STEP_MICROSECONDS = 1_000  # the time that each further step takes
 
 
 class Schedule:
-    """Takes the further steps of `run`. `events` has those of its last state, in natural order."""
+    """Continues `run` and keeps its time. `events` has the next events, in natural order."""
 
     def __init__(self, run: LiveRun) -> None:
         self.run = run
         self.executor = run.observer.executor
         self.now = 0  # in microseconds
-        self.busy_steps = 0  # since the network last waited for a timer
-        self.lag = 0  # the time that those have taken, and that no clock shows yet
+        self.busy_steps = 0  # the steps since the network last waited for a timer
+        self.lag = 0  # the time that the busy steps have taken, which no clock shows yet
         self.probed_state = run.state
         self.probed: dict[tuple[int, Script], bool] = {}  # the answers of `may_take` in that state
         self.timers = PendingTimers(self.executor.layout)
@@ -67,7 +69,10 @@ class Schedule:
         return True
 
     def jump(self, microseconds: int) -> bool:
-        """Let time pass, whatever comes due. No model has such a step, so the run cannot replay."""
+        """Move the clock ahead past any timers, and return whether the run has a new state.
+
+        No model has such a step, so the run cannot be replayed afterwards.
+        """
         run = self.run
         tick = self.executor.tick
         assert tick is not None
@@ -92,7 +97,10 @@ class Schedule:
         self.events = sorted(self.lister.events(self.run.state, self.now, event), key=self.priority)
 
     def short_wait(self, microseconds: int) -> Event:
-        """Return the longest short wait that takes no more than this. It may be disabled."""
+        """Return the longest of the model's short waits that fits in `microseconds`.
+
+        The returned event may be disabled.
+        """
         steps = self.executor.model.steps
         deadline = next_wait(self.run.state)
         waits = {i: time_passed(deadline, longest_wait(steps[i])) for i in self.lister.short_waits}
@@ -101,10 +109,10 @@ class Schedule:
         return Event(Rank.TIME, key, index, source=key, node=None, wait=waits[index])
 
     def may_take(self, event: Event) -> bool:
-        """Return False if an event is certainly disabled. No program runs.
+        """Return False if an event is certainly disabled, without running any program.
 
-        Only its handler can tell whether a plain node defers an input. To undo that call would
-        repeat all of the node's inputs, so those count as enabled.
+        An input of a node that is no program always counts as enabled. Only its handler can tell
+        whether the node defers it, and undoing that call would repeat all of the node's inputs.
         """
         if event.node is not None and not is_program(self.run.node(event.node).node):
             return True

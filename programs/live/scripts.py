@@ -17,7 +17,7 @@ from roamcheck.nodes.support.overriding import override
 
 
 class ScriptedStart(NamedTuple):
-    """The origin of a run in which nothing is random: the choices made while the nodes start."""
+    """The choices made while the nodes start, in a run in which nothing is random."""
 
     script: Script = ()
 
@@ -29,18 +29,18 @@ class Choice(NamedTuple):
 
 
 class OrderedScripts(RandomScripts):
-    """Takes the first option wherever a script says nothing, unless that disables the step.
+    """Makes a step's choices by a script, and takes option 0 where the script has ended.
 
-    Scripts are tried in lexicographic order. So the outcomes that are left are those that take a
-    later option at one of the `choices`.
+    If that disables the step, further scripts are tried in lexicographic order. So every outcome
+    not yet tried takes a later option at one of the recorded `choices`.
     """
 
     def __init__(self, rng: RandomSource) -> None:
         super().__init__(rng)
         self.prompt: Callable[[Choice], int] | None = None  # picks the options beyond a script
         self.choices: list[Choice] = []  # of the latest step
-        self.call: HandlerCall | None = None  # that is running
-        self.is_program = False  # whether that is a program's
+        self.call: HandlerCall | None = None  # the handler call that is running
+        self.is_program = False  # whether `call` runs in an asyncio program
         self.is_cutting = False  # whether a crash cuts the step short
 
     @override
@@ -70,10 +70,10 @@ class OrderedScripts(RandomScripts):
         return index
 
     def is_moot(self, options: Sequence[object]) -> bool:
-        """Return whether a choice cannot affect a step that a crash cuts short.
+        """Return whether a choice is irrelevant because a crash will cut the step short.
 
-        Such a step first runs the program's call whole, and discards the result. And a loop that
-        pauses does not get to the crash.
+        Such a step first runs the whole call and discards the result, so choices in that trial do
+        not matter. Nor is a pause worth trying, since a paused loop never gets to the crash.
         """
         if not self.is_cutting or self.call is None or not self.is_program:
             return False

@@ -1,7 +1,8 @@
-"""Let a plain node among programs iterate its sets in any order, as it does in `check`.
+"""Vary the iteration order of sets in ordinary nodes that share a network with asyncio programs.
 
-A live object has ordinary sets, whose one order would hide the others. So before each handler the
-node is copied with sets that ask for their order, which makes that one more choice of the step.
+`check` tries every order of such a node's sets. A run on real objects would see only one order. So
+before each handler, the node is copied with sets that ask for their order, which makes the order
+one more choice of the step.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ class OrderChoosingNode(LiveNode):
             ORDERS.value = outer
 
     def replace_sets(self) -> None:
-        """A node that cannot be copied keeps its ordinary sets, as in `check`."""
+        """Replace the node by a copy whose sets choose their order, if it can be copied."""
         references = self.definition.references
         with suppress(UnsupportedState):
             frozen = freeze(self.node, references)

@@ -1,7 +1,9 @@
-"""Keep the timers of all nodes on one time line, in microseconds.
+"""Keep the pending timers of all nodes on one time line, so that a run can fire them in order.
 
-The model sees a single timer for all those of a program. Unless it has the common clock, it does
-not even know how those of two nodes compare. So a timer is due its duration after it is first seen.
+The model shows all timers of one asyncio program as a single timer. Unless the programs share a
+clock, it does not even know which of two nodes' timers is due first. So this module reads each
+node's own timers after every step. A new timer is due its duration after it is first seen. Times
+are in microseconds.
 """
 
 from __future__ import annotations
@@ -21,8 +23,8 @@ from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
 from .network import ProgramCompiler, is_program
 
-# Where a timer is set: a program's line and the functions that led there, or a plain node's name
-# for it. The rounds of a recurring timer share one.
+# Where a timer is set: a program's line and the functions that led there, or another node's name
+# for the timer. All rounds of a recurring timer have the same site.
 Site = tuple[str, ...]
 
 
@@ -40,17 +42,17 @@ class PendingTimers:
     def __init__(self, layout: ProgramCompiler) -> None:
         self.layout = layout
         self.by_node: dict[str, dict[Hashable, Timer]] = {name: {} for name in layout.nodes}
-        self.read_from: dict[str, object] = {}  # by node, the state that has those timers
-        self.ended: list[Timer] = []  # those that the latest step has fired or cancelled
+        self.read_from: dict[str, object] = {}  # by node, the state that `by_node` was read from
+        self.ended: list[Timer] = []  # the timers that the latest step has fired or cancelled
 
     def __iter__(self) -> Iterator[Timer]:
         for timers in self.by_node.values():
             yield from timers.values()
 
     def update(self, state: State, now: int, fired: tuple[str, str] | None = None) -> None:
-        """Read the timers after a step, which may have `fired` a (node, name of a timer)."""
+        """Read the timers after a step. `fired` is (node, timer name) if the step fired a timer."""
         self.ended = []
-        # A plain node sets the next round under the same name.
+        # Forget the fired timer first, since a node may have set it again under the same name.
         if fired is not None and (timer := self.by_node[fired[0]].pop(fired[1], None)):
             self.ended.append(timer)
             del self.read_from[timer.node]

@@ -1,1 +1,5 @@
-"""What programs add to the compiled model: their nodes, streams, joined writes and patience."""
+"""The parts of a checked model that are specific to asyncio programs.
+
+They build the programs as nodes, model their TCP connections and timeouts, and list the assumptions
+that a verdict states.
+"""

@@ -1,8 +1,10 @@
-"""What the verdicts on programs depend on: settings, assumptions, and the releases that ran.
+"""List the settings, assumptions and library versions that a verdict on asyncio programs relies on.
 
-The steps of each build note in a `Precision` what they have relied on. An assumption is a pair of a
-text and a node, for which "{}" in the text stands. A program is *exposed* if its own code has got a
-stand-in for a reading.
+A model may be built several times during a check. The steps of each build record their assumptions
+in a `Precision`. An assumption is a text and a node, whose name replaces "{}" in the text.
+
+A program is *exposed* if its own code has read a clock and got a *stand-in*: an object that acts
+like a float, but records how it is used.
 """
 
 from __future__ import annotations
@@ -48,7 +50,10 @@ ALWAYS_RESET = "a disconnect shows as a reset, never as an end of file"
 
 
 class ProgramFacts(RuntimeFacts):
-    """The facts about one network. Raises ModelError if its programs cannot be built."""
+    """The settings and assumptions of one network's programs.
+
+    The constructor raises ModelError if the programs cannot be built.
+    """
 
     def __init__(self, network: Network, has_common_clock: bool = False) -> None:
         """Collect what the builds have left in BUILT_PROGRAMS about the network's programs."""
@@ -77,7 +82,7 @@ class ProgramFacts(RuntimeFacts):
         }
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
-        # Networks may share a blueprint. Only the builds with the same crashes apply here.
+        # Networks may share a node's declaration, so take only the builds with equal `crashes`.
         builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
         assumed = [*self.clock_assumptions(builds), *observed_assumptions(builds)]
         may_crash = bool(network.crashes or network.moves or network.may)  # a move may crash
@@ -86,7 +91,8 @@ class ProgramFacts(RuntimeFacts):
         assumed += crash_moments(network, [name for name, _ in built])
         if network.disconnects and network.transport == "tcp":
             assumed += [(ALWAYS_RESET, name) for name, _ in built]
-        # Steps name only the sealed package. Its release may have to be read from a file.
+        # Add the version to each assumption about a *sealed* package, whose insides are not
+        # checked. Steps leave the version out, since it may have to be read from a file.
         releases = {
             sealed_assumption(name): sealed_assumption(f"{name} {version_of(name)}")
             for name in sys.modules.keys() & sealed_packages(network)
@@ -114,10 +120,10 @@ class ProgramFacts(RuntimeFacts):
 
     @override
     def heading(self, system: NetworkSystem) -> list[str]:
-        """Return the settings, and then a list of assumptions: too many for one sentence."""
+        """Return the lines above the verdicts: the settings, and then one line per assumption."""
         # The phrases rely on valid options, and the model may not have been compiled yet.
         validate_keywords(system.network)
-        # The network's own come first. `learned` is what the builds have found out about it.
+        # The network's assumptions come first. `learned` is what the builds have found out.
         phrases = *network_assumptions(system.network, system.learned), *self.assumed
         return [
             *self.lines(compares_states=not system.learned.has_common_clock),
@@ -154,7 +160,7 @@ class ProgramFacts(RuntimeFacts):
 
     @override
     def to_json(self) -> dict[str, Any]:
-        """Return the same facts as fields of the JSON result.
+        """Return the settings, assumptions and versions as fields of the JSON result.
 
         A program's bounds, TCP sizes and `exits_with_main` appear only if it has set them.
         `by_history` has the programs that hold an unreadable object, with that object's class.
@@ -177,10 +183,10 @@ class ProgramFacts(RuntimeFacts):
 
 
 def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, str]]:
-    """Yield where a crash can fall, with each program that may crash.
+    """Yield (assumption, program) to say at which moments each program may crash.
 
-    To fall within a step, it needs both a budget in `crashes` and `atomic_handlers=False`. `uncut`
-    has the programs that may crash, but lack one of those.
+    A crash within a step needs both a budget in `crashes` and `atomic_handlers=False`. `uncut` has
+    the programs that may crash, but lack one of these options.
     """
     uncut = dict(missing_options(network, programs))
     option = " (atomic_handlers=True)" if network.atomic_handlers else ""
@@ -194,9 +200,9 @@ def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, 
 def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
     """Return each assumption that a step has relied on, with its node, sorted by text.
 
-    Steps record most of them in `assumed`. Two show only over all executions: if a program's first
-    dial was never refused, or its first datagram never came before the peer's socket, then the
-    verdict assumes that the peer starts first.
+    Steps record most of them in `assumed`. But that a peer starts first shows only over all runs.
+    It is assumed if a program's first attempt to connect was never refused, or if its first
+    datagram never arrived before the peer's socket was open.
     """
     observed = []
     for name, precisions in builds:

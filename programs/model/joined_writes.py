@@ -1,11 +1,12 @@
-"""TCP keeps no boundaries between writes, so one read may get several of them.
+"""Model that one read from a TCP socket may return several writes, since TCP keeps no boundaries.
 
 The step "deliver together" gives a program the first few writes in flight on a connection as one
-segment. It is an alternative to the delivery of the first alone, and uses no overlap.
+segment. It is an alternative to delivering the first write alone, and does not use up the program's
+`overlaps` budget.
 
-It adds no intermediate state, so a reader that frames its messages ends up in states that it has
-anyway. A separate step that joined writes in flight would multiply the states, and would let an
-endless writer evade the bound on its channel.
+Joining and delivering are one step, so a reader that frames its messages reaches no new states. A
+separate step that joined writes in flight would multiply the states, and would let an endless
+writer evade the bound on its channel.
 """
 
 from __future__ import annotations
@@ -27,11 +28,14 @@ TOO_FEW = Disabled("two consecutive writes can arrive")
 
 
 class Stream(NamedTuple):
-    """One direction of a connection. An open one has a slot of its own; ended ones share a slot."""
+    """One direction of a TCP connection.
+
+    An open stream has its own *slot* (part of the model's state). Ended streams share a slot.
+    """
 
     channel: Channel
-    lane: int = 0  # if it is open, its rank in age
-    ended: int | None = None  # otherwise, the receiver's number for it
+    lane: int = 0  # for an open connection, its position by age among those of the two nodes
+    ended: int | None = None  # for an ended connection, the receiver's number for it
 
     @property
     def slot(self) -> SlotName:
@@ -42,7 +46,7 @@ class Stream(NamedTuple):
 
     @property
     def arguments(self) -> Arguments:
-        """Those of the step that delivers a single segment.
+        """The arguments of the step that delivers a single segment of this stream.
 
         They identify the stream in traces. Lane 0 is the default, and goes unnamed.
         """
@@ -52,7 +56,7 @@ class Stream(NamedTuple):
         return (*ends, ("lane", str(self.lane))) if self.lane else ends
 
     def in_flight(self, value: tuple[Any, ...]) -> Sequence[object]:
-        """Return its segments, given the value of its slot.
+        """Return the stream's segments in flight, given the `value` of its slot.
 
         An open stream's slot is its queue. The shared slot has a record for each ended connection.
         """
@@ -61,10 +65,7 @@ class Stream(NamedTuple):
         return next((each.messages for each in value if each.number == self.ended), ())
 
     def without_first(self, count: int, value: tuple[Any, ...]) -> tuple[Any, ...]:
-        """Return the value of its slot once so many segments have arrived.
-
-        In the slot that ended connections share, the records of the others stay as they are.
-        """
+        """Return the slot's `value` without the first `count` segments of this stream."""
         if self.ended is None:
             return value[count:]
         return tuple(
@@ -74,7 +75,7 @@ class Stream(NamedTuple):
 
 
 def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
-    """Return the data before any other segment, as far as its minimum latency has passed.
+    """Return the data segments at the front of a queue whose minimum latency has passed.
 
     With a `latency`, each segment is wrapped in a `Timed`, whose `earliest` counts the ticks until
     it may arrive. "last data" is a write after which the sender waits for room in the TCP window.
@@ -91,9 +92,10 @@ def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
 
 
 def joined(writes: Sequence[Segment]) -> Segment:
-    """Return the writes as one segment, of the kind of the last.
+    """Return the writes as one segment, which has the kind of the last write.
 
-    A `Burst` tells the receiver that some smaller counts were not tried, which the verdict states.
+    The result is a `Burst` if the search does not try every smaller number of joined writes. The
+    verdict then says so.
     """
     has_skipped_counts = len(writes) > MAX_JOINED + 1
     segment_class = Burst if has_skipped_counts else Segment
@@ -103,8 +105,8 @@ def joined(writes: Sequence[Segment]) -> Segment:
 def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
     """Yield the steps that deliver several of a stream's writes at once.
 
-    There is one for each outcome of `deliver`. They are PROTOCOL steps, the nodes' own work rather
-    than faults, and they work off what waits in the stream's slot.
+    There is one step for each outcome of `deliver`. Their kind is PROTOCOL, since joined writes are
+    normal behaviour and no fault.
     """
     layout = factory.layout
     channel = stream.channel
@@ -117,8 +119,8 @@ def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
         if len(writes) < 2:
             yield TOO_FEW
             return
-        # What holds back the first write, such as a partition, holds back all. Otherwise this says
-        # on which connection they arrive.
+        # Whatever holds back the first write, such as a partition, holds back all. If nothing does,
+        # `first` says on which connection the writes arrive.
         first = factory.arrive(slots, channel, in_flight[0], stream.ended, stream.lane)
         if isinstance(first, Disabled):
             yield first
@@ -132,15 +134,15 @@ def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
             yield from factory.receive(execution, channel, arrival)
 
     def fairness_class(step: Step, context: StepContext) -> Hashable:
-        """Share the obligation of the single delivery: data must arrive, but in no certain way."""
-        # A class begins with the name of its action. Steps with equal classes share an obligation.
+        """Return the fairness class of a single delivery: data must arrive, joined or not."""
+        # A class begins with its action's name. Fairness treats steps of equal class as one.
         own: Any = step.fairness_class and step.fairness_class(context)
         return ExactTuple(("deliver" if stream.ended is None else "deliver ended", *own[1:]))
 
     def footprint_for(value: tuple[Any, ...]) -> Footprint | Disabled:
         return footprint if len(leading_writes(stream.in_flight(value)[:2])) == 2 else TOO_FEW
 
-    # Beside the stream: what the receiver may touch, and the faults that can stop a delivery.
+    # The step also accesses the receiver's slots, and those of faults that can stop a delivery.
     reads, appends = layout.handler_accesses(channel[1])
     accesses = [slot, *reads, *layout.fault_reads("deliver", channel)], appends
     footprint = factory.footprint(accesses)

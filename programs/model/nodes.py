@@ -1,4 +1,10 @@
-"""The class nodes of a network with programs: their guards, and what building them reveals."""
+"""Build the nodes of a network with asyncio programs, and record their settings for the verdict.
+
+`ProgramNodes` extends the builder of ordinary nodes with the guards, stubs and clocks that programs
+need. A *stub* replaces a real function during a node's steps. A *blueprint* is a node's class with
+its constructor arguments. A model may be built several times in one check, and a `Precision`
+records what each build has needed and assumed.
+"""
 
 from __future__ import annotations
 
@@ -52,35 +58,39 @@ LIBRARY_STUBS = {
 
 
 class BuiltProgram(NamedTuple):
-    """What a verdict states about a program, and only building it reveals."""
+    """The settings and records of one program that a verdict reports, known once it is built."""
 
     settings: Settings
     bounds: Bounds
     sizes: Sizes
     exits_with_main: bool
     packages: set[str]
-    by_history: ChainMap[str, str]  # those of its tables, which the searches go on to fill
-    exposed: list[set[str]]  # likewise; the programs whose own code has got stand-ins for floats
-    # Likewise, by the network's `crashes`: networks may share a blueprint, but not refusals.
+    # The class that could not be read, by node, from each build. The search fills these in later.
+    by_history: ChainMap[str, str]
+    # For each build, the programs whose code has got a clock reading that only imitates a float.
+    exposed: list[set[str]]
+    # The record of each build, by the network's `crashes`. Networks that differ in their crashes
+    # may share a blueprint, but must not share these records.
     precisions: dict[str, list[Precision]]
 
 
-# By the node's name. A heading needs them, and has only the network.
+# The built programs, by blueprint and node name. This is a global because the code that prints the
+# settings gets only the network.
 BUILT_PROGRAMS: WeakKeyDictionary[Blueprint, dict[str, BuiltProgram]] = WeakKeyDictionary()
 
 
 class LibraryStubs(Stubs):
     @override
     def search_new_modules(self) -> None:
-        """Before a program's step, also stub the threads of libraries that it has imported.
+        """Before a program's step, add the LIBRARY_STUBS of each library that has been imported.
 
-        `kind` is the node's class, and `paths` names the functions that are stubbed already. A
-        library with any of those is left alone. The base class then finds the names under which new
-        modules have imported stubbed functions.
+        A library is skipped if any of its stubs is in `paths` already. The base class then finds
+        the names under which new modules have imported stubbed functions.
         """
         for library, stubs in LIBRARY_STUBS.items() if is_program_class(self.kind) else ():
             if library in sys.modules and self.paths.isdisjoint(stubs):
-                with suppress(ModelError):  # another release, whose calls are then refused
+                # The stubs may not fit this release, whose calls are then refused.
+                with suppress(ModelError):
                     self.add(stubs)
         super().search_new_modules()
 
@@ -91,17 +101,15 @@ class ProgramArguments(ArgumentGuard):
     @staticmethod
     @override
     def loses_changes(network: Network) -> bool:
-        """Nobody expects them to survive a restart: they are like those of a command line."""
+        """Return False: nobody expects changes to a program's arguments to survive a restart."""
         return False
 
     @override
     def locate(self, node: Node, copies: Copies, previous: Paths | None) -> Paths:
-        """Search a program for its arguments only after `__init__`, when there is no `previous`.
+        """Return the paths at which a program holds `copies`, its copies of the arguments.
 
-        A search after each step takes too long, and its tasks hold what it was given anyway.
-
-        `copies` are the node's own copies of them. The result has the paths at which it holds
-        those, where the guard then watches for changes.
+        The search runs only after `__init__`, when `previous` is None. A search after each step
+        would take too long, and the program's tasks hold its arguments anyway.
         """
         return super().locate(node, copies, None) if previous is None else previous
 
@@ -160,22 +168,24 @@ class ProgramNodes(ClassNodes):
 
     @override
     def begin_build(self, learned: Learned) -> None:
-        """Have states record the globals and clock details that earlier builds found to matter.
+        """Prepare a new build, whose states keep the details that earlier builds have needed.
 
-        That changes which local states are equal, so the known ones are then dropped.
+        If those globals or clock details have changed, the known node states are dropped, since
+        other states now count as equal.
         """
         has_new_settings = learned.runtime_settings != self.precision.limits
         if has_new_settings:
             earlier = self.precision
             self.precision = Precision(self.surroundings, learned.runtime_settings, earlier.reasons)
-            self.precision.logged = earlier.logged  # `search` does not repeat the runs that did
+            # Keep the warnings about logged errors: `search` does not repeat the runs that logged.
+            self.precision.logged = earlier.logged
         # `is_outdated` says that an import has changed the globals from which programs start.
         if has_new_settings or self.guards.shared.is_outdated:
             self.guards.shared.is_outdated = False
             self.table = cast(ProgramTable, self.new_table(self.table.may_merge))
-            # A cached property, whose states belong to the old table.
+            # Clear this cached property, since its states belong to the old table.
             vars(self).pop("initial_states", None)
-        # This build meets the last one's request, which would otherwise be raised again.
+        # This build has what the last build needed. Clear that need, or it would cause a rebuild.
         self.precision.needed = None
         if self.network.latency is not None:
             from roamcheck.model.compiler.faults.ticks import exact_scale
@@ -185,10 +195,10 @@ class ProgramNodes(ClassNodes):
 
     @override
     def order_scope(self) -> Scope:
-        """Warn of the sets in libraries only if some node, even a frozen one, is no program.
+        """Return the rule for which loops over sets get the warning that only one order is checked.
 
-        A scope says which iterations over sets get the warning that only one order is checked. For
-        programs, the verdict states that as an assumption.
+        Sets in libraries get it only if some node is no program. For programs, the verdict states
+        that limit as an assumption.
         """
         from .set_scope import set_scope  # slow to import
 
@@ -202,10 +212,10 @@ class ProgramNodes(ClassNodes):
 
     @override
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
-        """Let a program hold unreadable objects, such as a C parser. Its inputs stand for them.
+        """Return a node's definition. A program's allows unreadable objects, such as a C parser.
 
-        `freeze` turns a node into a comparable value. If `lenient`, it notes such an object instead
-        of refusing it.
+        `freeze` turns a node into a comparable value. If `lenient`, it notes an unreadable object
+        instead of refusing it, and the program is then compared by its history of inputs.
         """
         definition = super().define(name, blueprint)
         if is_program_class(blueprint.kind):
@@ -214,20 +224,20 @@ class ProgramNodes(ClassNodes):
 
     @override
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
-        """Run a node's `__init__`. Keep the settings that a program then has, for the verdict.
+        """Run a node's `__init__` and return its state. Record a program in BUILT_PROGRAMS.
 
-        The record also refers to collections that the search has yet to fill, beside those of
-        earlier builds. `by_history` gets the programs that hold an unreadable object, and `exposed`
-        those whose code gets stand-ins for floats from the clock.
+        The record has the program's settings. It also refers to `by_history` and `exposed` of this
+        build and of earlier builds, which the search fills in as it goes.
         """
         state = super().initial_state(name, blueprint)
         if not is_program_class(blueprint.kind):
             return state
         program: Any = state.restore()
         known = BUILT_PROGRAMS.setdefault(blueprint, {})
-        # A replay or a diagnosis builds it again, possibly while the search is still running.
+        # A replay or a diagnosis builds the program again, possibly during the search.
         earlier = known.get(name)
-        # Deviations always have real floats, and say nothing of the search that they accompany.
+        # Keep the earlier builds' `exposed` if clock readings still imitate floats, or if this is a
+        # build for `--deviations`, which may only accompany the main search.
         keeps_exposed = program._loop.clock.readings.has_stand_ins or program._loop.clock.is_common
         known[name] = BuiltProgram(
             settings=program._settings,

@@ -1,8 +1,9 @@
-"""When the clock of a `patient` program may advance, in a network without a `latency`.
+"""Make the timers of a program with `patient = True` wait until the network is quiet.
 
-Without time, any timeout may beat any answer, which is often not what the user wants to check. So
-such a program names its timer `PATIENT_CLOCK`, and that waits until nothing is underway anywhere.
-An *early* step, paid for by `early_timeouts`, fires it in the opposite case.
+In a model without a `latency`, any timeout may beat any answer, which is often not what the user
+wants to check. So a patient program names its timer `PATIENT_CLOCK`. That timer fires only when no
+message or work is pending anywhere. A separate *early* step fires it while something is pending,
+and uses up the budget `early_timeouts`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Tell the code whose sets a `SetWatch` has seen in full from the code that also runs unwatched."""
+"""Decide which loops over sets get the warning that only one iteration order was checked.
+
+During the steps of asyncio programs, a `SetWatch` records which loops really meet a set with
+several members. Properties, moves and other nodes run unwatched, so for their code that record
+proves nothing.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +21,10 @@ from roamcheck.programs.runtime.holes import MixedScope, ProgramScope
 
 
 def set_scope(network: Network, references: Any, scan: Scan) -> Scope:
-    """Only the steps of programs are watched: not properties, moves or other nodes.
+    """Return the `Scope` that selects these warnings, given the code that may run unwatched.
 
-    Those may call any method that they name, of any class in `scan`.
+    That is the code of properties, moves and nodes other than programs. It includes any method that
+    they name, of any class in `scan`.
     """
     others = {kind for _, kind in node_classes(network) if not is_program_class(kind)}
     handlers = [

@@ -1,25 +1,25 @@
-"""The TCP connections of programs: one for each stream socket. `faults/tcp.py` has the slots.
+"""Model the TCP connections between asyncio programs, with one connection for each stream socket.
 
-A kernel performs the handshake itself, in segments. So a connection begins when its first segment
-arrives, and no dial races or is dropped. Every event reaches a program through `receive`.
+This extends `model/compiler/faults/tcp.py`. Each program's virtual kernel performs the handshake
+itself, by sending *segments*. So a connection begins when its first segment arrives, and no *dial*
+(attempt to connect) is dropped or races with another. Dials may be answered in any order. Every
+event reaches a program through `receive`.
 
-    step           does
-    relink         serves a request. A `Post` delivers its segment. A `Close` ends a connection,
-                   and puts "close" behind what the closer has sent
-    deliver ended  frees the receiver's number when it delivers that "close"
-    notice         tells a program how a connection has broken. After a partition, only an end with
-                   unacknowledged data gets "timeout". The other gets "silence"
+A program queues *requests*: a `Post` sends a segment outside any connection, and a `Close` ends a
+connection. The steps are:
 
-Unlike other nodes, a program gets the answers to its dials in any order. In a step's events,
-"served" has the request.
+    relink         serves one request. A `Close` puts "close" behind the data sent so far
+    deliver ended  delivers data of an ended connection. "close" frees the receiver's number
+    notice         tells a program how a connection has broken. After a partition, an end with
+                   unacknowledged data gets "timeout", and any other end gets "silence"
 
-`layout.diallers` are exactly the programs. A *lane* is the queue of one direction of one open
-connection, and a *side* is a connection as one of its nodes sees it. Each node has its own numbers
-for its connections. These slots occur below:
+`layout.diallers` are exactly the programs. A *lane* is the queue of one direction of an open
+connection. A *side* is a connection as one of its nodes sees it. Each node numbers its own
+connections. The model's state consists of *slots*, of which these occur below:
 
-    ("wish", node, "")           the node's pending requests
-    ("ends", node, peer)         the connections to the peer that the node believes to be open
-    ("ended", sender, receiver)  those that have ended unnoticed, with what may still arrive on them
+    ("wish", node, "")             the node's pending requests
+    ("ends", node, peer)           the connections to the peer that the node believes to be open
+    ("ended", sender, receiver)    connections that ended unnoticed, with what may still arrive
     ("blocked", sender, receiver)  whether a partition blocks this direction
 
 With a `latency`, queued items also carry their remaining delay, which `payload` strips. An end's
@@ -60,7 +60,7 @@ from .joined_writes import Stream, joining_steps
 
 CLOSE = Segment("close")
 RETRIED = ("connect", "probe")
-# Nobody waits for an answer to these.
+# The kinds of segment that need no acknowledgement themselves.
 ACKNOWLEDGEMENTS = ("confirm", "window full", "window open", "notify unread")
 
 
@@ -83,15 +83,15 @@ class Sockets(Tcp):
         """Have all steps of the network run as a `StreamExecution`."""
         super().__init__(layout)
         layout.execution_class = StreamExecution
-        layout.lanes = max(layout.lanes, 2)  # only then can a node name its connections
+        layout.lanes = max(layout.lanes, 2)  # only with two or more lanes are connections numbered
 
     @staticmethod
     @override
     def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
-        """Give programs no links but those that they dial, which lead only to other programs.
+        """Return `plan` without the programs' initial links, and without links to other node kinds.
 
-        `plan` has the links that exist at the start, and those that may ever exist. A `Walk` is a
-        move that changes a node's links from outside, which no socket could follow.
+        A program gets links only by connecting to another program. Raises ModelError if a `Walk`, a
+        move that changes links from outside, involves a program, since no socket could follow it.
         """
         nodes = net.initial_nodes()[0]
         programs = frozenset(name for name in nodes if is_program_class(node_class(nodes[name])))
@@ -114,10 +114,10 @@ class Sockets(Tcp):
 
     @override
     def add_bounds(self, bounds: StateConstraints) -> None:
-        """Bound the connections between two programs, whose dials are never dropped.
+        """Add the bound `connections=` for each pair of programs.
 
-        Instead, the search goes no further where one has more ends open than `connections=` allows.
-        The two texts name that bound and the pair in the verdict. ALL means no limit.
+        A dial beyond the bound is not dropped. Instead, the search does not continue from a state
+        in which a program has too many connections open to one peer.
         """
         limit = program_limit(self.net)
 
@@ -131,10 +131,10 @@ class Sockets(Tcp):
 
     @override
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield the steps of TCP, and those in which a program gets several writes at once.
+        """Yield the steps of TCP, and the steps in which a program gets several writes at once.
 
-        The latter exist for each direction between two programs: for each open connection, and for
-        each ended one, whose data may still arrive. `limit` bounds the numbers of those.
+        The latter exist for each direction of each connection between two programs. That includes
+        ended connections, whose data may still arrive and whose numbers are below `limit`.
         """
         yield from super().steps(factory)
         for channel in self.directions:
@@ -148,8 +148,8 @@ class Sockets(Tcp):
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
         """Return the slots that a step must read to act on the direction from u to v.
 
-        A program needs more than other nodes to "observe" whether anything is in flight, and to
-        "handle" an input.
+        Programs need extra slots for two values of `purpose`: "observe", which tests whether
+        anything is in flight, and "handle", which runs a handler.
         """
         names = [*super().reads(purpose, u, v)]
         if u in self.layout.diallers and purpose == "observe":
@@ -172,16 +172,16 @@ class StreamExecution(TcpExecution):
     """
 
     layout: NetworkLayout
-    unanswered: list[Connection]  # of the sides that a partition is ending, those that time out
+    unanswered: list[Connection]  # the sides that time out as a partition ends their connection
 
     # ---- requests --------------------------------------------------------------------------------
 
     @override
     def request_links(self, node: str, dials: Sequence[Open | Close]) -> None:
-        """Queue a step's dials and closes. A program's are served singly, never as a hand-over.
+        """Queue a step's dials and closes. For a program, each becomes a request of its own.
 
-        A plain node's become one request, so that it can swap one link for another in a single
-        step. It cannot dial a program, whose kernel understands only segments.
+        Any other node gets a single request, so that it can swap one link for another in one step.
+        Such a node may not dial a program, whose kernel understands only segments.
         """
         if node in self.layout.diallers:
             self.append(("wish", node, ""), *(make_request([dial]) for dial in dials))
@@ -195,14 +195,15 @@ class StreamExecution(TcpExecution):
 
     @override
     def servable(self, node: str, queue: Sequence[Request]) -> Sequence[Request]:
-        """Return the requests that may be served next. A program's overtake each other."""
+        """Return the requests that may be served next. For a program, that is any of them."""
         return queue if node in self.layout.diallers else super().servable(node, queue)
 
     @override
     def serve_request(self, node: str) -> Iterator[Outcome | Disabled]:
-        """Yield the outcomes of each request up to the first `Close`.
+        """Yield the outcomes of serving one of the node's requests.
 
-        A `Close` need not be overtaken, since the peer learns of it only in a later step.
+        A program may serve any request up to its first `Close`. Later requests need not overtake
+        the `Close`, since the peer learns of it only in a later step.
         """
         if node not in self.layout.diallers:
             yield from super().serve_request(node)
@@ -226,7 +227,7 @@ class StreamExecution(TcpExecution):
             elif self.has_travelled((node, send.other), request):
                 assert isinstance(send, Post)
                 branches = branch.post(node, send)
-                # It may wait for a partition to heal.
+                # A retried segment may wait for a partition to heal.
                 is_urgent &= send.segment.kind not in RETRIED or not self.is_cut(node, send.other)
             # With `send` as the key, fairness is owed to each request, so none waits for ever.
             outcomes += [after.outcome(send, is_urgent) for after in branches]
@@ -336,9 +337,10 @@ class StreamExecution(TcpExecution):
 
     @override
     def crash(self, name: str) -> Iterator[StepExecution]:
-        """A crash discards requests. If it cuts a step, the datagrams may also have left already.
+        """Yield the outcomes of a crash, which discards the node's pending requests.
 
-        Otherwise none that the step has sent before its cut could ever arrive.
+        If the crash interrupts a step, a further outcome keeps the datagrams, which may have left
+        already. Without it, no datagram sent just before such a crash could ever arrive.
         """
         # "dying" marks a node whose handler this crash has interrupted.
         is_cut_short = ("dying", name, "") in self.values
@@ -356,8 +358,8 @@ class StreamExecution(TcpExecution):
         No program can observe this. Without it, the connections of a client that keeps
         reconnecting could pile up for ever.
         """
-        # Both sides wait to close it: discard what is in flight, and mark it as ended. The first
-        # three fields of a side are its node, its peer and its number.
+        # If both sides have a `Close` queued, discard what is in flight and end the connection. The
+        # first three fields of a side are its node, its peer and its number.
         for connection in self.connections(a, b):
             if self.is_closing(*connection[:3]) and self.is_closing(*connection.reversed()[:3]):
                 self.vacate_lanes(connection)
@@ -426,10 +428,10 @@ class StreamExecution(TcpExecution):
     def end_connections(
         self, ending: Sequence[Connection], has_left: bool, is_graceful: bool = False
     ) -> Iterator[Self]:
-        """Before the lanes are emptied, note for `remnants` which sides await an answer.
+        """End the connections, and yield a branch for each combination of data that still arrives.
 
-        Only those behind a partition count: they will get "timeout". The base class then ends the
-        connections, and yields a branch for each combination of what `remnants` lets arrive.
+        First record in `unanswered` the sides that have unacknowledged data behind a partition.
+        `remnants` gives those sides the cause "timeout".
         """
         sides = [side for each in ending for side in (each, each.reversed())]
         self.unanswered = [
@@ -442,10 +444,10 @@ class StreamExecution(TcpExecution):
 
     @override
     def put_on_channel(self, channel: Channel, message: Any, connection: int | None) -> None:
-        """A write that vanishes is never acknowledged, so its connection does not end silently.
+        """Queue a message, or discard it if its `connection` has ended.
 
-        The base class queues the message, or discards it if `connection` has ended. In that case
-        the connection is in the writer's "ended" slot, with the cause that it has yet to be told.
+        A discarded write is never acknowledged, so the writer will notice the end. Hence the cause
+        that it will be told, which is kept in its "ended" slot, is updated here.
         """
         super().put_on_channel(channel, message, connection)
         node, peer = channel
@@ -453,10 +455,10 @@ class StreamExecution(TcpExecution):
             return
 
         def noticed(ended: Ended) -> Ended:
-            """Return the connection with the cause that its end has, given this write.
+            """Return `ended` with the cause that the writer will be told after this write.
 
-            During a partition, the write times out. After one, it reaches a peer that has given the
-            connection up, and so resets it.
+            During a partition, the write times out. After a partition, it reaches a peer that has
+            given the connection up, and so resets it.
             """
             if ended.number == connection and self.is_cut(node, peer):
                 return Broken(ended.number, ended.messages, "timeout")
@@ -473,8 +475,8 @@ class StreamExecution(TcpExecution):
     ) -> list[Ended]:
         """Return each possibility for what still arrives from `side.node` on an ending connection.
 
-        `messages` were in flight. Unless it was closed (`is_graceful`), each gets the cause that
-        the reader will be told. `has_left` then means a crash.
+        `messages` were in flight. Unless the connection was closed normally (`is_graceful`), each
+        result also has the cause that the reader will be told. `has_left` then means a crash.
         """
         # All the messages after a close, and otherwise each prefix of them.
         remnants = super().remnants(side, messages, has_left, is_graceful)
@@ -484,7 +486,7 @@ class StreamExecution(TcpExecution):
         # No news crosses a partition. The reader notices only if its own data goes unanswered.
         if self.is_cut(side.node, side.other):
             cause = "timeout" if side.reversed() in self.unanswered else "silence"
-        # A dialler knows its connection only from the answer, so that survives.
+        # The answer to a dial is never lost: without it, the dialler has no connection to lose.
         kept = [each for each in remnants if each.messages or not begins_with_answer(messages)]
         return [Broken(each.number, each.messages, cause) for each in kept]
 
@@ -492,9 +494,9 @@ class StreamExecution(TcpExecution):
     def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
         """Tell a program, by one last segment, how a connection has ended, and free its number.
 
-        "silence" means that its socket sees nothing yet. If the answer to its dial is held back,
-        the dial fails. A fault's cause is told once all data has been read, but a timeout at once,
-        since that needs nothing to arrive.
+        The segment is "no answer" if a partition holds back the answer to the program's dial. It is
+        the fault's cause once all data has been read, or at once for a timeout. Otherwise it is
+        "silence", which the socket does not show yet.
         """
         if node not in self.layout.diallers:
             yield from super().notice(node, other, connection)
@@ -519,12 +521,11 @@ def is_datagram(request: Request) -> bool:
 
 
 def survivors(messages: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
-    """Yield what may arrive of the segments that a closed socket has in flight, first all of them.
+    """Yield each sequence of segments that may still arrive from a closed socket.
 
-    A socket that sends a reset discards what it has yet to send, which a large write may be.
-
-    So each write that exceeds one TCP segment may be cut after the first, or be lost, along with
-    all that follows. "unwanted" is the reset for data that has reached a closed socket.
+    The first is all of `messages`. But a socket that sends a reset discards its unsent data. So a
+    write longer than one TCP segment may be cut after its first segment, or be lost, along with all
+    later data. "unwanted" is the reset for data that has reached a closed socket.
     """
     yield messages
     segments = [*map(payload, messages)]

@@ -1,1 +1,1 @@
-"""A program's virtual world: its event loop, sockets, clock and environment."""
+"""The simulated event loop, sockets, clock and process on which a checked asyncio program runs."""

@@ -1,14 +1,14 @@
-"""Host names and addresses, as one program sees them.
+"""Resolve host names and IP addresses for a checked asyncio program, in place of real DNS.
 
 A node's name resolves to an IPv4 address, because libraries parse what `getpeername` returns.
+`hosts` is the user's setting that maps further names and addresses to nodes.
 
 Real names, such as localhost, often have an IPv6 address too. But a second address doubles every
-listener and every refused dial. So names get one only once some program has turned out to use IPv6,
-and the search then starts again.
+listener and every refused connection. So names get an IPv6 address only once some program has used
+IPv6, and the search then starts again.
 
-`CURRENT.value` is the record of the running step, or None. Through `precision_of` it, a step can
-`need` such a restart, or `assume` something, which the verdict then lists. `hosts` is the user's
-setting that maps further names and addresses to nodes.
+`CURRENT.value` is the record of the running step, or None. With `precision_of(record)`, a step can
+request such a restart (`need`), or add an assumption to the verdict (`assume`).
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ WILDCARD = {socket.AF_INET: "0.0.0.0", socket.AF_INET6: "::"}
 PROTOCOLS = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
 SERVICES = {"domain": 53, "http": 80, "https": 443}
 FIRST_ADDRESS = IPv4Address("10.0.0.1")
-# By IP version, the first address for nodes whose main one is of the other version.
+# By IP version, where the addresses begin for nodes whose main address has the other version.
 SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
-# A setting of the whole model, and its values.
+# The model-wide setting for how IPv6 is handled, followed by its values.
 IPV6: SettingKey = "", "ipv6"
 DUAL_STACK = 1
 FAMILIES_IGNORED = 2  # as in the traces of releases up to 0.4, where any dial reached any listener
@@ -114,7 +114,7 @@ class Resolver:
         # The others get 10.0.0.1, 10.0.0.2 and so on, skipping what `hosts` has taken.
         free = (text for n in count() if (text := str(FIRST_ADDRESS + n)) not in self.hosts)
         self.addresses = {node: given.get(node) or next(free) for node in nodes}
-        # A program written for one machine may call it by any of its names.
+        # If `hosts` maps any name of the local machine to a node, all such names mean that node.
         self.localhost = next((hosts[host] for host in hosts if is_own_machine(host)), name)
 
     def address_of(self, node: str, version: int) -> str:
@@ -122,7 +122,10 @@ class Resolver:
         return self._address_in(node, version) if is_dual_stack() else self.addresses[node]
 
     def _address_in(self, node: str, version: int) -> str:
-        """Prefer the node's main address, then one from `hosts`, and else make one up."""
+        """Return a node's address in an IP version.
+
+        Prefer the node's main address, then an address from `hosts`. Otherwise make one up.
+        """
         if ip_version(self.addresses[node]) == version:  # the usual case, asked for each datagram
             return self.addresses[node]
         second = str(SECOND_ADDRESSES[version] + [*self.addresses].index(node))
@@ -172,7 +175,7 @@ class Resolver:
         raise unknown(host)
 
     def _given(self, node: str) -> list[str]:
-        """Return the addresses that `hosts` gives a node. If it has any, its name has no others."""
+        """Return the numeric addresses that `hosts` gives a node. They replace the default ones."""
         return [host for host, owner in self.hosts.items() if owner == node and parsed(host)]
 
     def is_group(self, host: str) -> bool:
@@ -202,7 +205,7 @@ class Resolver:
         proto: int = 0,
         flags: int = 0,
     ) -> list[AddressInfo]:
-        """As `socket.getaddrinfo`. A host has at most one address in each family."""
+        """Replace `socket.getaddrinfo`. A host has at most one address in each family."""
         host = host.decode() if isinstance(host, bytes) else host
         # No host means the wildcard for a socket that will bind, and otherwise this machine.
         if host is None and not flags & socket.AI_PASSIVE:
@@ -222,7 +225,7 @@ class Resolver:
         ]
 
     def getnameinfo(self, address: Address, flags: int = 0) -> tuple[str, str]:
-        """As `socket.getnameinfo`. A host is named after its node, and the port stays a number."""
+        """Replace `socket.getnameinfo`. Return the node's name, and the port in digits."""
         host, port = address[:2]
         if flags & socket.NI_NUMERICHOST:
             return host, str(port)

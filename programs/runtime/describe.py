@@ -1,11 +1,11 @@
-"""What a trace says about a program: its tasks, its timers, and the bytes that it sends.
+"""Collect what a trace shows about an asyncio program: its tasks, timers and sent bytes.
 
-A state holds neither the line that set a timer nor the order in which tasks began, since that
-would tell equal states apart. So the program runs again on the inputs of the trace, while a
-`Witness` takes notes.
+A state holds neither the line that set a timer nor the order in which tasks began, since that would
+tell equal states apart. So the program runs again on the inputs of the trace, while a `Witness`
+records these details.
 
-A `Pending` is the clock's own record of a timer, in nanoseconds. A `Timer` is what a trace says of
-it. `place_in` finds the user's or a library's line in a stack, or None if asyncio alone is there.
+A `Pending` is the virtual clock's own record of a timer, in nanoseconds. A `Timer` is what a trace
+says about that timer. `place_in` finds the user's or a library's line in a stack.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ from .time.timers import Timer as Pending
 from .waits import Wait, Waits
 
 SLEEP = asyncio.sleep.__code__
-NEW_TASK = "a new task"  # one that ends in its first step gets no name
-MAX_BYTES = 48  # characters of one payload
-TAIL = 12  # of those, from its end
+NEW_TASK = "a new task"  # the label of a task that ends in its first step, and so has no name
+MAX_BYTES = 48  # the most characters shown of one payload
+TAIL = 12  # how many of these characters come from the payload's end
 SEGMENT_TEXTS = {
     "close notify": "the close of TLS",
     "notify unread": "no answer to its close of TLS",
@@ -49,7 +49,7 @@ SEGMENT_TEXTS = {
 
 class Timer(NamedTuple):
     seconds: float
-    place: Place | None  # that set it; None if only asyncio's code was running
+    place: Place | None  # where the timer was set; None if only asyncio's code was running
     wakes: str | None = None  # the task that was waiting for it when it fired
     is_sleep: bool = False  # unlike a timeout, it is meant to fire
 
@@ -60,9 +60,9 @@ def timer_name(timer: Timer) -> str:
 
 
 class Scene(NamedTuple):
-    """A program after a step."""
+    """What a trace can show about a program after one step."""
 
-    waits: tuple[Wait, ...] = ()  # of its tasks, in the order of their creation
+    waits: tuple[Wait, ...] = ()  # where each task waits, in the order of creation
     is_paused: bool = False  # whether the loop has more to do
     fired: tuple[Timer, ...] = ()  # the timers that became due in the step
     seconds: float = 0  # by which the step advanced the clock
@@ -73,7 +73,7 @@ class Scene(NamedTuple):
     clock_limit: float = inf
     has_exited: bool = False
     jobs: tuple[str, ...] = ()  # the functions of its executors' jobs, in order of submission
-    files: tuple[tuple[str, bytes | None], ...] = ()  # the changed ones; None if deleted
+    files: tuple[tuple[str, bytes | None], ...] = ()  # changed files; None means deleted
     next_timer: Timer | None = None  # the one that is due first
     ports: frozenset[int] = frozenset()  # on which it listens
     started: tuple[Timer, ...] = ()  # the timers that were set in the step
@@ -102,19 +102,20 @@ def note_timer(handle: asyncio.TimerHandle) -> None:
 
 
 class Witness:
-    """Watches one live program through its calls."""
+    """Records the timers and tasks of one running program, call by call, to build its `Scene`."""
 
     def __init__(self, program: Any) -> None:
         self.program = program
         self.timers: list[tuple[Pending, Timer]] = []  # that are not due yet
-        self.tasks: list[asyncio.Task[Any]] = []  # all, so that their addresses stay theirs
+        self.tasks: list[asyncio.Task[Any]] = []  # all tasks, kept so that no `id` is reused
         self.names: dict[int, str] = {}  # by address
         self.namesakes: Counter[str] = Counter()  # how many tasks have run each function
         self.fired: tuple[Timer, ...] = ()  # in the last call
         self.seconds = 0.0  # by which that call advanced the clock
         self.started: list[Timer] = []  # in that call
         self.raised: dict[str, str] = {}  # by task, how it failed in that call
-        self.fatal: set[int] = set()  # those errors, by address, which puts off no finalizer
+        # The addresses of those errors; references would delay finalizers.
+        self.fatal: set[int] = set()
 
     def now(self) -> int:
         return int(self.program._loop.clock.time.now)
@@ -164,10 +165,10 @@ class Witness:
         return [task for task in COPIES.hold(self.program).tasks.values() if not task.done()]
 
     def task_woken_by(self, handle: Any) -> str | None:
-        """Name the task that a timer's callback is about: by its future, or by itself.
+        """Return the name of the task that the timer `handle` will wake or cancel, if any.
 
-        The timer of `sleep` has the awaited future as an argument, and that of `asyncio.timeout`
-        knows the task that it cancels. Traces show no task that runs only asyncio's code.
+        The timer of `sleep` has the awaited future as an argument. The timer of `asyncio.timeout`
+        knows the task that it cancels. A task that runs only asyncio's code is not named.
         """
         owner = getattr(handle._callback, "__self__", None)
         subjects = [vars(owner)["_task"] if isinstance(owner, asyncio.Timeout) else owner]
@@ -185,7 +186,7 @@ class Witness:
         return None
 
     def name_tasks(self) -> None:
-        """Name each new task after its function, with a number from the second on."""
+        """Name each new task after its function. Further tasks of a function get "#2", "#3" etc."""
         for task in self.unfinished_tasks():
             if id(task) not in self.names:
                 frame = next(suspended_frames(task.get_coro()), None)
@@ -238,7 +239,7 @@ def segment_text(message: object, show: Callable[[bytes], str]) -> str | None:
 
 
 def bytes_text(data: bytes) -> str:
-    """Return a literal. A long one keeps both ends, since protocols differ in which one matters."""
+    """Return `data` as a bytes literal. Long data loses its middle, since either end may matter."""
     text = repr(data[: MAX_BYTES + 1])
     if len(text) <= MAX_BYTES:
         return text

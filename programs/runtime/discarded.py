@@ -1,10 +1,12 @@
-"""Free the copies of programs that the checker no longer needs, without anybody noticing.
+"""Garbage-collect the copies of asyncio programs that a search has abandoned, without side effects.
 
-A search makes thousands of copies of a program and abandons each in mid-execution. Collecting one
-closes its coroutines, which runs their `finally` blocks, and calls the `__del__` of transports and
-sessions. That must not happen inside another copy's step, under the caller's event loop, or on the
-terminal. Nobody reports when a copy is abandoned. So every copy is *held* here, and is let go only
-for the duration of a collection in which nothing can be seen. What survives is held again.
+A search makes thousands of copies of a program and abandons each in mid-execution. Collecting a
+copy closes its coroutines, which runs their `finally` blocks, and calls the `__del__` of transports
+and sessions. That code must not run inside another copy's step or under the caller's event loop,
+and must not print.
+
+Nothing reports when a copy is abandoned. So `COPIES` *holds* every copy, and lets go only during a
+collection in which finalizers are isolated. The copies that survive are held again.
 """
 
 from __future__ import annotations
@@ -33,50 +35,49 @@ from roamcheck.nodes.support.class_caches import on_forget
 
 from .refusals import refusing
 
-COPIES_PER_COLLECTION = 256  # each collection also ends the spares; see `programs/restoring.py`
+# A collection is due after this many new copies. It also discards the copies that
+# `programs/restoring.py` keeps for reuse.
+COPIES_PER_COLLECTION = 256
 REMAINS = "_remains_of_program"  # an attribute that a copy has only during a collection
 AWAITABLE_TYPES = ("coroutine", "async_generator_asend", "async_generator_athrow")
 
-# The profile hook inspects each direct call of `id`, of which a step would make dozens.
+# An alias of `id` that the guards' profile hook does not inspect. A step calls it dozens of times.
 address_of = partial(id)
 
 
 class Remains:
-    """What must live as long as a copy, without the copy referring to it."""
+    """The objects that must live as long as one copy of a program, but are no part of that copy."""
 
     def __init__(self) -> None:
         # The attributes from before each crash. A crash runs no `finally` block.
         self.earlier_lives: list[object] = []
         # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
         self.tasks: dict[int, asyncio.Task[Any]] = {}  # by address
-        # What swaps each program's globals in and out, and the containers that it keeps for this
-        # one.
+        # `shared` swaps each program's globals in and out. `globals` has the containers that it
+        # keeps for this copy.
         self.shared: Any = None
         self.globals: dict[str, Any] = {}
-        self.reads: dict[object, Any] = {}  # what properties can read of it, until its next step
-        self.loop: Any = None  # the program's code could replace its `_loop`
-        # The nodes that it has heard from. Only a send to another one could precede that node's
-        # start.
+        # A cache of what properties can read, until the next step.
+        self.reads: dict[object, Any] = {}
+        self.loop: Any = None  # the copy's loop, kept here since user code could replace `_loop`
+        # The nodes that this copy has heard from, and which have therefore started.
         self.known_peers: set[str] = set()
-        self.asked_peers: set[str] = set()  # that were sent a datagram before they were known
+        self.asked_peers: set[str] = set()  # nodes that it sent a datagram before hearing from them
 
 
 class Copies:
-    """The copies that are held."""
+    """Keeps all copies of programs alive, and decides when to collect the unused ones."""
 
     def __init__(self) -> None:
         self.held: dict[int, tuple[object, Remains]] = {}  # by the copy's address
-        self.survivors = 0  # of the last collection
-        self.old_survivors = 0  # of the last full one
+        self.survivors = 0  # the number of copies that survived the last collection
+        self.old_survivors = 0  # the number that survived the last full collection
         # The coroutines that finalizers have created. Each warns when it is freed unawaited.
         self.unawaited: list[object] = []
         self.is_paused = False
 
     def hold(self, program: object) -> Remains:
-        """Keep a copy alive until a collection here finds it unused.
-
-        Return what is kept with it.
-        """
+        """Keep a copy alive until `collect` finds it unused, and return its `Remains`."""
         if (entry := self.held.get(address_of(program))) is None:
             entry = self.held[id(program)] = program, Remains()
         return entry[1]
@@ -86,7 +87,7 @@ class Copies:
 
     @contextmanager
     def uncollected(self) -> Iterator[None]:
-        """Collect now if that is due, and then no more: a finalizer could change a copy."""
+        """Collect if that is due, and then suspend collection: a finalizer could change a copy."""
         self.collect_if_due()
         was_paused = self.is_paused
         was_collecting = gc.isenabled()
@@ -100,7 +101,7 @@ class Copies:
                 gc.enable()
 
     def collect_if_due(self) -> None:
-        """Collect once enough new copies are held; in full once the survivors have doubled."""
+        """Collect if enough new copies are held. Collect in full if the survivors have doubled."""
         if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
             # A survivor joins the oldest generation, whose collection visits the whole heap.
             old = self.survivors + len(self.unawaited)
@@ -131,8 +132,8 @@ class Copies:
 
     def let_go(self, address: int) -> weakref.ref[object]:
         """Stop holding a copy. Its remains move into it, so that both live or die together."""
-        # The entry makes a cycle. Without one, a copy whose `main` has returned would go at once,
-        # and leave its tasks, if they are old, to a later collection that anybody can see.
+        # Storing the entry in the copy makes a reference cycle. Otherwise a copy whose `main` has
+        # returned would be freed at once, and leave old tasks to a later, unisolated collection.
         program, _ = entry = self.held.pop(address)
         vars(program)[REMAINS] = entry
         return weakref.ref(program)
@@ -145,7 +146,7 @@ def collect_garbage(generation: int) -> list[object]:
     unawaited.
     """
     was_enabled = gc.isenabled()
-    gc.disable()  # so that they are still in the youngest generation
+    gc.disable()  # so that new coroutines stay in the youngest generation
     try:
         Context().run(gc.collect, generation)  # hides the caller's context variables
         return [each for each in gc.get_objects(0) if type(each).__name__ in AWAITABLE_TYPES]
@@ -159,11 +160,11 @@ class Abandoned(BaseException):
 
 
 def stop_external_call(frame: FrameType, event: str, function: Any) -> None:
-    """A profile hook that stops a discarded coroutine before it uses I/O, a clock or randomness.
+    """Stop a discarded coroutine before it uses I/O, a clock or randomness. This is a profile hook.
 
-    Closing it runs `finally` blocks that no execution may have reached, so that nothing has checked
-    them. `SUSPECT_NAMES` is a quick filter for such C functions, and `external_name` the exact
-    test. Other finalizers, with no coroutine between the call and the checker, may go on.
+    Closing a coroutine runs `finally` blocks that the search may never have reached or checked.
+    `SUSPECT_NAMES` is a quick filter for such C functions, and `external_name` the exact test.
+    Finalizers that run outside any coroutine are not stopped.
     """
     if event == "c_call" and function.__name__ in SUSPECT_NAMES and external_name(function):
         caller: FrameType | None = frame
@@ -177,7 +178,7 @@ def stop_external_call(frame: FrameType, event: str, function: Any) -> None:
 def unobserved() -> Iterator[None]:
     """Hide the running loop, the outside world and all output from finalizers."""
     interrupts: list[BaseException] = []
-    is_watching = sys.getprofile() is None  # else a profiler has the better claim
+    is_watching = sys.getprofile() is None  # leave the hook of a running profiler in place
 
     def on_unraisable(event: Any) -> None:
         """Swallow a finalizer's exception, but keep a Ctrl-C to raise after the collection."""
@@ -187,7 +188,7 @@ def unobserved() -> Iterator[None]:
             sys.setprofile(stop_external_call)
 
     with ExitStack() as undo:
-        undo.enter_context(suppress(ModelError))  # a finalizer that was stopped refuses nothing
+        undo.enter_context(suppress(ModelError))  # a stopped finalizer is no error in the model
         undo.enter_context(contained())  # stops changes to real files and the like
         undo.enter_context(refusing(None))  # stops real sockets, threads and processes
         undo.enter_context(redirect_stdout(StringIO()))

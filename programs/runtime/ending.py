@@ -1,10 +1,11 @@
-"""The end of a program's process, as `asyncio.run` brings it about.
+"""Shut a simulated program down as `asyncio.run` would: cancel its tasks, and close its sockets.
 
-Left alone, a program outlives its `main`: a task that nobody awaits still finishes, and a socket
-that nobody closes stays open. That suits a server, but hides the bugs of a client.
+By default, a program outlives its `main`: a task that nobody awaits still finishes, and a socket
+that nobody closes stays open. That suits a server, but hides the bugs of a client, which can set
+`exits_with_main`.
 
-`asyncio.run` runs the loop three more times, each until a future is done. Here each may take many
-steps, so the loop calls `wind_down` whenever it has been stopped.
+To shut down, `asyncio.run` runs the loop three more times, each until a future is done. Here each
+of these *stages* may take many steps, so the loop calls `wind_down` whenever it has been stopped.
 """
 
 from __future__ import annotations
@@ -24,10 +25,10 @@ CLOSING_TASKS, CLOSING_GENERATORS, AWAITING_JOBS, ENDED = range(1, 5)
 
 
 class EndingLoop(JobLoop, Protocol):
-    stage: int  # one of the above, or 0 before the end
+    stage: int  # CLOSING_TASKS to ENDED, or 0 before the shutdown
     awaited: asyncio.Future[Any]  # the stage lasts until this is done
-    main: asyncio.Task[Any] | None  # until it ends
-    generators: tuple[weakref.ref[Any], ...]  # the asynchronous ones
+    main: asyncio.Task[Any] | None  # None once `main` has ended
+    generators: tuple[weakref.ref[Any], ...]  # the program's asynchronous generators
 
     def unfinished_tasks(self) -> dict[int, asyncio.Task[Any]]: ...
     def stop_after(self, future: object, /) -> None: ...

@@ -1,8 +1,8 @@
-"""What a program learns about its process and its host, the same in every run of the checker.
+"""Give a checked program a process id, thread id and host name that are the same in every check.
 
-The standard library gets the real answers: it needs them for its own bookkeeping, and for logs.
-
-Between steps, the real functions apply.
+The functions that return them are replaced by *stubs* during the program's steps. Callers in the
+standard library still get the real answers, which they need for their own bookkeeping and for logs.
+Further stubs cover imports, log records and `os.putenv`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from roamcheck.nodes.class_node import CURRENT, Node
 from .thread_locals import running_worker
 
 MAX_PROCESS_ID = 2**22  # as on Linux
-# These read files or ask the system, but only for facts that stay the same during a check.
+# These modules read files or ask the system, but only for facts that stay fixed during a check.
 INSTALLATION_MODULES = (
     *("importlib.metadata", "importlib_metadata", "importlib.resources", "importlib.util"),
     *("pkg_resources", "pkgutil", "platform", "sysconfig", "mimetypes", "zoneinfo", "gettext"),
@@ -37,7 +37,7 @@ INIT_LOG_RECORD = logging.LogRecord.__init__
 
 
 def process_id(node: Node) -> int:
-    """Return a number that depends only on the name. A restart keeps it, as in a container."""
+    """Return a process id derived from the node's name. A restart keeps it, as in a container."""
     return 2 + crc32(node.name.encode()) % (MAX_PROCESS_ID - 2)
 
 
@@ -61,7 +61,9 @@ def platform_names(node: Node) -> platform.uname_result:
 
 
 def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
-    """Give a record the real time. It is only shown, and must not count as a use of the clock."""
+    """Initialize a `LogRecord` with the real time, so that logging never reads the virtual
+    clock.
+    """
     previous = CURRENT.set(None)
     try:
         INIT_LOG_RECORD(*arguments, **options)
@@ -70,9 +72,10 @@ def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
 
 
 def import_unless_missing(_node: Node, name: str, importer: object) -> object:
-    """Remember a failed import, which is slow. Some libraries try one on every call.
+    """Import a module as importlib's `_find_and_load` does, but cache failures.
 
-    This replaces importlib's `_find_and_load`. Another `sys.path` may succeed, so it is in the key.
+    A failed import is slow, and some libraries try one on every call. The cache key includes
+    `sys.path`, since another path may succeed.
     """
     effects: Any = CURRENT.value
     missing = effects.references.globals.missing_modules  # messages, shared by all programs
@@ -87,9 +90,9 @@ def import_unless_missing(_node: Node, name: str, importer: object) -> object:
 
 
 def for_programs(name: str, answer: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a stub that leaves the function `name` as it is for the standard library.
+    """Return a stub for the function `name` that gives programs the result of `answer(node, ...)`.
 
-    Any other caller gets `answer(node, ...)`, which does not depend on the checker's process.
+    Callers in the standard library get the real function.
     """
     original = resolve_name(name)
 
@@ -102,7 +105,7 @@ def for_programs(name: str, answer: Callable[..., Any]) -> Callable[..., Any]:
     return stub
 
 
-# Each lookup reads the installed distributions, and each restored copy of a node repeats it.
+# `metadata.version` is cached, since it reads files and each restored copy of a node calls it.
 cached_version = cache(metadata.version)
 ANSWERS: dict[str, Callable[..., Any]] = {
     "os.getpid": process_id,
@@ -126,10 +129,10 @@ ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record
 
 
 class OwnFinalizers:
-    """Keeps the `weakref.finalize` objects that are created meanwhile in a node's own `registry`.
+    """A context in which new `weakref.finalize` objects go into a node's own `registry`.
 
-    They are then part of its state. Their callbacks run only in its steps: not when the checker
-    discards a copy of the node, and not at exit.
+    They are then part of the node's state. Their callbacks run only in its steps: not when the
+    checker discards a copy of the node, and not at exit.
     """
 
     def __init__(self, registry: dict[Any, Any]) -> None:

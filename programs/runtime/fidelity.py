@@ -1,11 +1,14 @@
-"""Old traces need the stand-ins of their time.
+"""Choose between the present and the old simulation of some features, so that old traces replay.
 
-Up to release 0.5, TLS closed at once, the sets of `asyncio.wait` had one order, jobs shared the
-loop's `threading.local` values, and programs shared the listeners on SQLAlchemy's classes. To
-compile a statement of SQLAlchemy took a microsecond.
+Up to release 0.5, the *stand-ins* that simulate these features were less faithful:
 
-So the first step that meets one of these has the model rebuilt with a setting, which its traces
-then store. A trace without that setting is replayed with the former stand-ins.
+* TLS closed at once.
+* The sets that `asyncio.wait` returns had one order.
+* Executor jobs shared the loop's `threading.local` values.
+* Programs shared the listeners on SQLAlchemy's classes, and compiling a statement took 1 µs.
+
+The first step that uses one of these features has the model rebuilt with the setting STAND_INS,
+which traces store. A trace without that setting is replayed with the old stand-ins.
 """
 
 from __future__ import annotations

@@ -17,9 +17,10 @@ from roamcheck.nodes.analysis.origins import (
 )
 from roamcheck.nodes.support.overriding import override
 
-# The prefixes of the attributes of coroutines, asynchronous generators and generators.
+# For coroutines, asynchronous generators and generators: the prefix of their attributes, and the
+# attribute that has what they wait for, as in `cr_await`.
 SUSPENDED = {"cr": "await", "ag": "await", "gi": "yieldfrom"}
-# What `await` wraps around those. These have no attributes.
+# The types that `await` wraps around coroutines and generators. They expose no frame.
 WRAPPERS = {
     "coroutine_wrapper",
     "async_generator_asend",
@@ -32,7 +33,7 @@ RUNTIME_MODULES = ("asyncio.", "contextlib", "roamcheck.programs.", "roamcheck.n
 
 class Line(NamedTuple):
     function: str
-    file: str  # a library's begins with its package
+    file: str  # for a library, the path begins with its package
     number: int
 
     @override
@@ -41,10 +42,10 @@ class Line(NamedTuple):
 
 
 class Place(NamedTuple):
-    """The innermost line of the user's own code, or else of a library."""
+    """A location in a stack: the innermost line of the user's code, or else of a library."""
 
     line: Line
-    inside: Line | None  # the innermost line of a library that it has called
+    inside: Line | None  # the innermost library line that `line` has called, if any
 
 
 def module_of(frame: FrameType) -> str:
@@ -70,7 +71,7 @@ def line_of(frame: FrameType) -> Line:
 
 
 def place_in(frames: Iterable[FrameType]) -> Place | None:
-    """Return the place in frames that are ordered outermost first; None if all are asyncio's."""
+    """Return the `Place` of a stack given outermost first, or None if it has no program code."""
     shown = [frame for frame in frames if is_program_code(frame)]
     if not shown:
         return None
@@ -95,7 +96,7 @@ def suspended_frames(awaited: Any) -> Iterator[FrameType]:
 def running_frames(innermost: FrameType | None) -> list[FrameType]:
     """Return the frames of the program that is running now, outermost first."""
     frames = []
-    # Beyond the node's handler lies the code that started the check, which may be the user's too.
+    # Stop at the handler's caller: the code that started the check may be the user's too.
     while innermost is not None and module_of(innermost) != "roamcheck.nodes.class_node":
         frames.append(innermost)
         innermost = innermost.f_back
@@ -109,8 +110,8 @@ def function_name(frame: FrameType) -> str:
 def running_functions(frame: FrameType | None) -> tuple[str, ...]:
     """Return the dotted names of the running task's or callback's functions, innermost first.
 
-    The setting `dormant_timers` selects timers by these. `ENTRANCES` are where the runtime calls
-    in.
+    The setting `dormant_timers` selects timers by these names. The walk stops at `ENTRANCES`, the
+    functions from which the runtime calls the program's code.
     """
     names = []
     # An eager task begins inside its creator's call, but is no part of it.

@@ -1,12 +1,13 @@
-"""The guards of a network with programs.
+"""Stop a checked asyncio program from using real sockets, clocks and other outside state.
 
-A program may catch any exception and go on, so it is stopped where a class node is only noted. It
-also runs libraries, which import modules and read their installation in the middle of a step.
-
-The base class gives doubtful code a trial; see `nodes/guards/trial.py`.
+`ProgramGuards` adapts the checks that keep ordinary nodes deterministic. Those may let doubtful
+code pass *on trial*, and test later whether it mattered (`nodes/guards/trial.py`). A program may
+catch any exception and go on, so it is stopped at once instead. `refuse` and `stop` raise, and end
+the check even if the program catches the exception. Programs also run libraries, which must be
+allowed to import modules and read their own installation during a step.
 
 `RUNNING.effects` is the record of a program's step. It is None for other nodes, which get the
-inherited rules. `refuse` and `stop` raise, and end the check even if the program catches that.
+inherited rules.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ if TYPE_CHECKING:
     from roamcheck.nodes.guards.holes import Scope
 
 REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
-# The advice, by function, as the profile hook names it.
+# The advice to give for each forbidden function, keyed by the name that the profile hook reports.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
 WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they block
 
@@ -78,10 +79,10 @@ class ProgramGuards(Guards):
 
     @override
     def objection(self, frame: FrameType, name: str) -> str | None:
-        """Return why `frame` may not call `name`, or None. A program is stopped instead.
+        """Return why `frame` may not call `name`, or None if it may. In a program, raise instead.
 
         `name` is a function that reaches outside, such as "os.times". The base class decides
-        whether it is allowed. The rest only picks the advice that fits best.
+        whether it is allowed. This method only picks the advice that fits best.
         """
         reason = super().objection(frame, name)
         effects: Any = RUNNING.effects
@@ -110,8 +111,8 @@ class ProgramGuards(Guards):
     def enter(self, frame: FrameType) -> None:
         """Inspect a function that is about to run, before the ordinary guards do.
 
-        Its calls of `type` get watched, for clock readings. If it may use a set, the verdict says
-        that only one order is tried. Code that only reads the installation is not guarded.
+        Its calls of `type` are watched, in case it passes a clock reading. If it may use a set, the
+        verdict will say that only one order is tried. Code in INSTALLATION_MODULES is not guarded.
         """
         # A clock reading only poses as a float, which `type(t)` would reveal.
         prepare(frame)
@@ -137,10 +138,10 @@ class ProgramGuards(Guards):
 
     @override
     def begin_import(self, name: str) -> Callable[[], None]:
-        """Import a module as if at the top of the model: it outlives this copy of the node.
+        """Leave the program's environment for an import, and return the function that re-enters it.
 
-        Return the function to call after the import. That has the new module's globals watched for
-        changes, and puts the program's stubs, sockets and globals back.
+        The module outlives this copy of the node, so it is imported as if at the top of the model's
+        file. The returned function also has the new module's globals watched for changes.
         """
         if RUNNING.effects is None:
             return super().begin_import(name)
@@ -150,11 +151,11 @@ class ProgramGuards(Guards):
 
     @override
     def verify(self, others: Collection[Guards] = ()) -> None:
-        """Also refuse a property that may mistake the real files for those of a program.
+        """Run the final checks, and refuse a property that reads real files if a program wrote any.
 
-        This runs before a verdict. `others` guard the rest of the model, such as its properties.
-        Each `trial.causes` says where such code has opened a file, and `block.query` where C code
-        has read one. Neither matters until a program has changed its own disk.
+        A program writes to its simulated disk, which the property would not see. `others` guard the
+        rest of the model, such as its properties. Their `trial.causes` say where that code opened a
+        file, and `block.query` says where C code read a file.
         """
         super().verify(others)
         block = current_block()
@@ -176,14 +177,21 @@ class ProgramGuards(Guards):
 
     @override
     def hole_scope(self) -> Scope:
-        """Omit the warnings about what programs model, unless another class node needs them."""
+        """Return the rule that selects the warnings about behaviour that the guards cannot see.
+
+        It omits what the runtime simulates for programs, unless another class node needs the
+        warning.
+        """
         from .holes import MixedScope, ProgramScope  # slow to import
 
         return ProgramScope() if self.has_only_programs else MixedScope()
 
     @override
     def progress(self) -> object:
-        """Keep warnings from being reused: those of programs depend on what steps have read."""
+        """Return a value that changes whenever cached warnings may be out of date.
+
+        With only programs it always changes, since their warnings depend on what steps have read.
+        """
         if self.has_only_programs:
             return object()
         references: Any = self.shared.references
@@ -191,7 +199,7 @@ class ProgramGuards(Guards):
 
     @override
     def admit(self, watch: Watch, path: str) -> bool:
-        """Never let a change of state that nodes share pass on trial, not even that of a cache."""
+        """Return False: no change to shared state may pass on trial, not even one to a cache."""
         return False
 
 
@@ -201,7 +209,10 @@ def names_real_files(harmless: str) -> bool:
 
 
 def leave_program() -> ExitStack:
-    """Put the real functions back until the result is closed. What is refused remains so."""
+    """Restore the real functions, sockets and globals until the returned `ExitStack` is closed.
+
+    Forbidden calls stay forbidden meanwhile.
+    """
     effects: Any = RUNNING.effects
     undo = ExitStack()
     # Take out the stubs, and then the virtual members of the module `socket`.

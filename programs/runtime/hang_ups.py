@@ -1,8 +1,9 @@
-"""The one exception of a task that is no failure: its client has hung up.
+"""Excuse the ConnectionError that a server's handler raises when its client hangs up.
 
-A client that closes its socket with data unread resets the connection. On the server, the read of
-that connection's handler then raises, which asyncio logs before it serves the others. Nearly every
-handler of `start_server` ends like that at times. The execution goes on, and is checked as usual.
+A client that closes its socket with data unread resets the connection. On the server, the read in
+that connection's handler then raises. asyncio logs the error and serves the other clients. Nearly
+every handler of `start_server` ends like that at times, so the checker does not report it as a
+failed task. The run goes on, and is checked as usual.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ STARTS_HANDLER = asyncio.StreamReaderProtocol.connection_made.__code__
 
 
 def note_handler(task: Any, creator: FrameType) -> None:
-    """If a task is the handler of a connection, let it remember which."""
+    """If `task` is the handler of a connection, store that connection's reader on the task."""
     if creator.f_code is STARTS_HANDLER:
         task.own_reader = creator.f_locals["self"]._stream_reader
 
@@ -40,5 +41,5 @@ def excuse(task: Any) -> None:
 
 
 def is_excused(context: dict[str, Any]) -> bool:
-    """Return whether this is the report that newer Pythons make of an excused handler."""
+    """Return whether `context` is the report that newer Pythons make for an excused handler."""
     return "transport" in context and hasattr(context.get("exception"), "is_excused")

@@ -1,18 +1,18 @@
-"""Makes a set of writers, protocols or other objects iterate alike in every copy of a program.
+"""Make a set of objects iterate in the same order in every copy of an asyncio program.
 
-Such an object is hashed by its address, which differs from copy to copy. So those that a program
-creates get the hash 0 instead. Their order then depends only on how the set was built, and is part
-of the state. Only that one order is explored, which the verdict says.
+Objects such as stream writers are hashed by their addresses, which differ from copy to copy. So the
+objects that a program creates get the hash 0 instead. Their order then depends only on how the set
+was built, and is part of the state. Only that one order is explored, and the verdict says so.
 
-A constant hash is as valid as any other, provided that an object keeps it for life, also where a
-property looks it up. Yet no class may stay patched. So during a step the class is patched, and
-between steps each object belongs to a *twin*: a subclass that adds nothing but the hash.
+An object must keep its hash for life, also when a property looks it up between steps. Yet no class
+may stay patched. So the class is patched only during a step. Between steps, each object belongs to
+a *twin*: a subclass that adds nothing but the hash.
 
-Patching costs time in every step, so it is limited to the classes that the freezer has met in a
-set. The step that led there is then run again. Tasks and futures always get that hash.
+Patching costs time in every step. So a class is patched only once the *freezer*, which turns a
+program into a comparable state, has met an instance in a set. The step that led there is then run
+again. Tasks and futures always get the hash 0.
 
-The freezer's `references` name what all copies share: classes, functions and the `constants` from
-import time. `ATOMS` are None, str, int and bytes.
+`references` knows what all copies share: classes, functions and the `constants` from import time.
 """
 
 from __future__ import annotations
@@ -50,10 +50,9 @@ set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
 
 
 class StandsForBase(ABCMeta):
-    """The type of a class that takes the name of its base during a step.
+    """The metaclass of the `Future` and `Task` below, which replace asyncio's during a step.
 
-    `asyncio.Future` is then our subclass, but `isinstance` must still accept the original's
-    objects.
+    It makes `isinstance(x, asyncio.Future)` still accept instances of the original class.
     """
 
     @override
@@ -67,7 +66,7 @@ class StandsForBase(ABCMeta):
         return super().__subclasscheck__(other)
 
 
-# The classes of asyncio are written in C, and cannot be patched.
+# asyncio's `Future` and `Task` are written in C and cannot be patched, so they get subclasses.
 class Future(asyncio.Future[Any], metaclass=StandsForBase):
     @override
     def __hash__(self) -> int:
@@ -78,8 +77,9 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
     name_number = 0
 
     def __init__(self, coro: Any, **options: Any) -> None:
-        # asyncio's weak set of all tasks takes the hash now. It has the tasks of every copy, and
-        # equal hashes would slow it down. But an eager task runs now too, and may use its own hash.
+        # Use the real hash during `__init__`, which adds the task to asyncio's weak set of all
+        # tasks. Equal hashes would make that set slow. An eager task gets the hash 0 at once, since
+        # it already runs in `__init__`.
         self.is_new = not options.get("eager_start")
         if options.get("name") is None:  # asyncio would count the tasks of all copies
             options["name"] = ""
@@ -88,12 +88,11 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
 
     @override
     def get_name(self) -> str:
-        """Number a default name only when it is first read: with a counter, no state would recur.
+        """Return the task's name. A default name gets its number when a program first reads it.
 
-        The standard library reads names only to show them, and causes no numbering. Other libraries
-        read them in passing, so their numbers are used again once the task has ended. A number that
-        the user's code has caused raises `loop.named_tasks`, and so stays unique. Between steps,
-        when `CURRENT.value` is None, nothing changes.
+        If every task were numbered, no state would recur. Reads by the standard library, and reads
+        between steps, assign no number. A number assigned for another library is reused once the
+        task has ended. A number assigned for the user's code is never reused.
         """
         name = super().get_name()
         if name not in DEFAULT_NAMES:
@@ -113,7 +112,7 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
 
 
 class ConstantHashes:
-    """The classes of one network whose instances get a constant hash."""
+    """Gives the hash 0 to instances of the classes that one network's programs put into sets."""
 
     def __init__(self, references: References) -> None:
         self.references = references
@@ -122,18 +121,18 @@ class ConstantHashes:
         self.patches: list[tuple[type, str, object, object]] = []  # class, name, old, new
         # By loop, the instances that have the hash 0. Weak, so that a discarded copy can be freed.
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
-        self.current: Objects = {}  # those that the running loop has created
+        self.current: Objects = {}  # the entry of `created` for the running loop
         self.has_met_order = False  # whether a set has had several members; the verdict says so
         self.watch = SetWatch()
-        self.has_loose_order = False  # whether a state has had a set that addresses may order
-        self.add(asyncio.StreamWriter)  # also for a set that lasts less than a step
+        self.has_loose_order = False  # whether a set's order may have depended on addresses
+        self.add(asyncio.StreamWriter)  # always patched, even for sets that last less than a step
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
-        """Return whether a set iterates alike in every copy and process. Learns its classes.
+        """Return whether a set with these members iterates alike in every copy and process.
 
-        The freezer calls this for each set, and keeps a fixed order in the state. A class that is
-        still hashed by address gets patched from now on. After a loose order, every step is run
-        twice, to notice if that order matters.
+        The freezer calls this for each set, and keeps a fixed order in the state. As a side effect,
+        members' classes that still hash by address are patched from now on. Once an order was not
+        fixed, every step is run twice, to notice if the order matters.
         """
         self.has_met_order |= len(members) > 1
         parts = [*hashed_parts(members)]
@@ -145,7 +144,7 @@ class ConstantHashes:
         return is_fixed
 
     def is_own(self, value: object) -> bool:
-        """Return whether each copy has an object of its own, unlike a constant or a class."""
+        """Return whether `value` belongs to one copy of a program, unlike a constant or a class."""
         return id(value) not in self.references.constants and not is_a(value, type)
 
     def can_patch(self, kind: Any) -> bool:
@@ -166,7 +165,10 @@ class ConstantHashes:
             self.patches.append((kind, name, vars(kind).get(name, UNSET), method))
 
     def stand_ins(self, kind: Any) -> Iterator[tuple[str, Callable[..., Any]]]:
-        """Yield the methods that a class has during a step. Other instances notice nothing."""
+        """Yield the `__init__` and `__hash__` that `kind` has during a step, each with its name.
+
+        Instances that the running program did not create behave as before.
+        """
         own = dict(vars(kind))
 
         def original(instance: Any, name: str) -> Any:
@@ -199,9 +201,9 @@ class ConstantHashes:
 
     @contextmanager
     def applied(self, loop: object) -> Iterator[None]:
-        """Patch the classes for one step of a loop.
+        """Patch the classes for one step of the program that owns `loop`.
 
-        Meanwhile its objects have their original classes, so that the program never sees a twin.
+        During the step, the program's objects have their original classes, so it never sees a twin.
         Afterwards they return to their twins, which keep the hash 0 without any patch.
         """
         patches = [*self.patches]  # undo only these, even if more are added meanwhile
@@ -226,7 +228,7 @@ class ConstantHashes:
 
 
 def may_use_set(frame: FrameType, program_class: type) -> bool:
-    """Return whether a frame's code builds or names a set, which no state need ever hold."""
+    """Return whether a frame's code builds or names a set, even one that lasts less than a step."""
     names = {*frame.f_code.co_names}
     if names & SET_MAKERS:
         return True
@@ -259,7 +261,8 @@ def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:
 
 def as_completed(program: object, fs: Any, **options: Any) -> Any:
     """Replace `asyncio.as_completed`, which starts coroutines in the order of their addresses."""
-    if not (asyncio.isfuture(fs) or asyncio.iscoroutine(fs)):  # else it reports the mistake
+    # Otherwise asyncio reports the misuse.
+    if not (asyncio.isfuture(fs) or asyncio.iscoroutine(fs)):
         fs = [*map(asyncio.ensure_future, dict.fromkeys(fs))]
     return asyncio.tasks.as_completed(fs, **options)
 
@@ -271,7 +274,7 @@ ORDERED_FUNCTIONS: dict[str, Callable[..., Any]] = {
 
 
 def reassign(objects: Objects, classes: dict[type, type]) -> None:
-    """Give each object the class that corresponds to its own, and forget those that are gone."""
+    """Change each object's class by the mapping `classes`, and forget the objects that are gone."""
     for address, reference in [*objects.items()]:
         if (instance := reference()) is None:
             del objects[address]
@@ -280,9 +283,9 @@ def reassign(objects: Objects, classes: dict[type, type]) -> None:
 
 
 def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
-    """Yield the objects from whose hashes those of a set's members are computed.
+    """Yield the objects that determine the hashes of a set's members, except None, str, int, bytes.
 
-    Weak references and tuples are opened with the base class's methods, so no user's code runs.
+    Weak references and tuples are opened with the base class's methods, so no user code runs.
     """
     for member in members:
         kind = type(member)
@@ -295,10 +298,11 @@ def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
 
 
 def can_have_twin(kind: type) -> bool:
-    """A class that is written in C may forbid changes or subclasses, or differ from any subclass.
+    """Return whether a class can be patched, and its instances can be moved to a subclass.
 
-    Its objects cannot change class unless the collector tracks them, as it does a subclass's.
-    A metaclass with a constructor in C cannot be bypassed.
+    A class written in C may forbid changes or subclasses. Its instances can change class only if
+    the garbage collector tracks them, as it does for any subclass. A metaclass with a constructor
+    in C also rules a twin out, since that constructor cannot be bypassed.
     """
     if kind.__flags__ & (IMMUTABLE_TYPE | BASE_TYPE | HAS_GC) != BASE_TYPE | HAS_GC:
         return False

@@ -1,5 +1,8 @@
-"""Turn a failure on live objects into a trace, by taking the same steps on the guarded model.
+"""Confirm a failure from a fast run of asyncio programs, and turn it into a trace.
 
-A *lead* is a failure that awaits this. A *suspicion* is a liveness property that has not settled,
-although no cycle shows that it never will.
+Fast runs use *live objects*: real programs, with no checks of determinism. So their steps are taken
+again on the *guarded model*, which has those checks and which `check` searches.
+
+A *lead* is a failure that awaits confirmation. A *suspicion* is a liveness property that stayed
+unmet for long, although no cycle shows that it always will.
 """

@@ -1,11 +1,13 @@
-"""A program cannot be copied, so each further outcome of a step repeats all its earlier inputs.
+"""Speed up the confirmation of a failing run, by computing only the outcomes that the run took.
 
-That makes a long run quadratic on the guarded model. But the live run knows its choices, so the
-guarded model can compute only the outcome that they select. It then memoizes less than it should:
-every path is still real, but another run may be missing, and a cycle may only seem fair.
+A run found on real program objects (a *live run*) is repeated on the model that `check` searches.
+That model normally computes all outcomes of a handler call, and memoizes them in its *table*. A
+program cannot be copied, so each further outcome repeats all its earlier inputs, which takes
+quadratic time in a long run.
 
-The *guarded model* is the one that `check` searches. Its *table* memoizes the outcomes of each call
-in each state of a node. A *script* has the index of the option taken at each choice of a call.
+The live run has a *script* for each call: the index of the option taken at each choice. Only that
+outcome is computed here. Every path is still real, but other paths may be missing, so an unfair
+cycle may seem fair.
 """
 
 from __future__ import annotations
@@ -21,15 +23,16 @@ from roamcheck.programs.restoring import without_final_zeros
 
 
 class ChosenOutcomes:
-    """Runs the handlers of one build of the model, in place of its table's `react`.
+    """A replacement for the table's `react` that runs handlers by the live run's scripts.
 
-    `has_omitted` says that some call lacks outcomes. Whoever needs them all must then rebuild.
+    `has_omitted` is set once an outcome was left out. Only a rebuild of the model restores it.
     """
 
     def __init__(self, merger: Merger) -> None:
         self.table = merger.table
-        self.scripts: dict[tuple[str, str], Script] = {}  # of the next step, by node and call
-        self.chosen: dict[tuple[LocalState, str], tuple[Any, ...]] = {}  # what the table lacks
+        self.scripts: dict[tuple[str, str], Script] = {}  # the next step's, by node and call
+        # Incomplete lists of outcomes, which must stay out of the table's memo.
+        self.chosen: dict[tuple[LocalState, str], tuple[Any, ...]] = {}
         self.has_omitted = False
 
     @classmethod

@@ -1,10 +1,15 @@
-"""Confirm the leads of any search: `Confirmer.confirm` takes a lead's steps on the guarded model.
+"""Confirm the failures that a search of asyncio programs finds, and record them as traces.
 
-Nothing is a violation until it has. That may take long, so the lead is first announced, and saved
-as unconfirmed.
+Searches run on *live objects*: real programs, without the *guards* that check determinism. A
+failure there is only a *lead*. It becomes a violation once its steps also fail on the *guarded
+model*, which `check` searches. That may take long, so the lead is first announced and saved as
+unconfirmed.
 
-Any step may ask for a rebuild of the model, after which the search makes a new *attempt*. Only
-`Leads` survives that.
+A *suspicion* is a lead whose liveness property stayed unmet in the *calm phase*, the fault-free end
+of a run.
+
+Any step may ask for a rebuild of the model. The search then makes a new *attempt*, and only `Leads`
+survives.
 """
 
 from __future__ import annotations
@@ -40,8 +45,9 @@ from .leads import Effort, Lead, Leads
 from .stored_leads import encode_lead
 from .stuck_tasks import stuck_point
 
-CYCLE_STEPS = 150  # of a calm phase, in which the guarded model looks for a cycle
-SHOWN_CALM_STEPS = 20  # at least, in the trace of a suspicion, if the property is false by then
+CYCLE_STEPS = 150  # the steps of a calm phase in which the guarded model looks for a cycle
+# A suspicion's trace shows at least this many calm steps, if the property is false by then.
+SHOWN_CALM_STEPS = 20
 SPOT_CHECK_STEPS = 20
 # After Ctrl-C, a lead is still confirmed if that takes no more than either of these.
 GRACE_SECONDS = 2
@@ -49,7 +55,7 @@ GRACE_STEPS = 30
 
 
 class Confirmer:
-    """Serves one attempt, and records what it confirms in the ledger."""
+    """Confirms leads during one attempt, and records the results in the search's `ledger`."""
 
     def __init__(
         self, live: LiveModel, leads: Leads, shrink: Callable[[Lead], None] | None = None
@@ -63,16 +69,16 @@ class Confirmer:
         self.leads = leads
         self.shrink = shrink
         self.examined: set[Lead] = set()  # in this attempt
-        self.unconfirmed: dict[str, Unknown] = {}  # by property, a lead that has no trace
+        self.unconfirmed: dict[str, Unknown] = {}  # verdicts of unconfirmed leads, by property
 
     def unexamined(self) -> list[list[Lead]]:
         """Return the leads of each run that this attempt has yet to deal with."""
         return [leads for leads in self.leads.by_run if leads[0] not in self.examined]
 
     def examine(self, found: Sequence[Lead]) -> None:
-        """Shrink and confirm what one run has found.
+        """Shrink and confirm the leads that one run has found.
 
-        Each lead is first kept as unconfirmed, so that nothing which stops the search can lose it.
+        Each lead is first stored as unconfirmed, so that it is not lost if the search stops.
         """
         self.examined.update(found)
         leads = [lead for lead in found if self.ledger.indices(lead.name)]
@@ -91,12 +97,12 @@ class Confirmer:
                 if obstacle is not None:
                     self.unconfirmed[lead.name] = self.verdict_of(lead, obstacle)
         except RebuildModel:
-            self.leads.poll_interrupt()  # the next attempt would not know of it
+            self.leads.poll_interrupt()  # the next attempt would miss a pending Ctrl-C
             raise
         self.live.renew_observer()
 
     def finish(self) -> Ending:
-        """Confirm the leads of runs that this attempt was stopped before it could repeat."""
+        """Confirm all leads that this attempt has not examined yet, and return how it ended."""
         ledger = self.ledger
         self.live.renew_observer()
         for leads in self.unexamined():
@@ -133,10 +139,10 @@ class Confirmer:
     def spot_check(
         self, run: LiveRun, steps: int = SPOT_CHECK_STEPS, properties: Collection[int] = ()
     ) -> None:
-        """Let the guards see the beginning of a run. Raises NeedsGraph if they give another.
+        """Repeat the start of a run on the guarded model, so that the guards see it.
 
-        The steps are repeated on the guarded model, which evaluates only these `properties`. If
-        it cannot follow them, live runs are unreliable here.
+        Only `steps` steps are taken, and only `properties` are evaluated. Raises NeedsGraph if the
+        guarded model cannot follow the run, since live runs are then unreliable.
         """
         try:
             StepFollower(self.lockstep, self.ledger.graph, properties).follow(run, steps)
@@ -144,7 +150,10 @@ class Confirmer:
             raise NeedsGraph from None
 
     def add_waits(self, lead: Lead) -> None:
-        """Carry a lead over to the common clock, for which a property has asked since."""
+        """Insert steps that let time pass into a lead that was found in a model without them.
+
+        A property has since made the model switch to one clock that all programs share.
+        """
         moved = replace(lead)  # a rebuild may interrupt this
         moved.move_to(self.executor.model)
         run = LiveRun.begin(self.live.observer, lead.origin)
@@ -155,7 +164,9 @@ class Confirmer:
         lead.found_length = max(lead.found_length, len(run.turns))
 
     def keep(self, lead: Lead) -> None:
-        """Announce a lead's run, and make it the verdict in case the search is interrupted."""
+        """Report a lead as unconfirmed, and store that verdict in case the search is
+        interrupted.
+        """
         self.unconfirmed[lead.name] = self.verdict_of(
             lead, "the search was interrupted before that was confirmed"
         )
@@ -195,12 +206,11 @@ class Confirmer:
             raise KeyboardInterrupt
 
     def confirm(self, lead: Lead) -> str | None:
-        """Record a lead as a trace or an error, or else return what prevents that.
+        """Confirm a lead and record the result. Return None, or the reason why confirmation failed.
 
         The lead is replayed on live objects, and that run is followed on the guarded model. A
-        violation there gives a trace. A suspicion stands if the property is false there too. A
-        failure that the model lacks, for no known reason, is a disagreement, which `reject`
-        reports.
+        violation there gives a trace. A suspicion stands if the property is false there too. If the
+        guarded model does not fail, and no reason is known, `reject` reports that.
         """
         ledger = self.ledger
         name = lead.name
@@ -216,7 +226,7 @@ class Confirmer:
             live, stuck = self.live.guarded(self.replayed_until_stuck, lead)
         fails = name in live.failures or lead.calm is not None
         if not fails and lead.layout is not ledger.model.layout:
-            return None  # it relied on an assumption that a rebuild has dropped
+            return None  # the lead relied on an assumption that a rebuild has dropped
         # Any step may also raise on the way.
         sought = indices | (ledger.pending & {EXCEPTION})
         steps = len(live.taken)
@@ -236,10 +246,10 @@ class Confirmer:
         if loop is not None and not run.is_over and len(run.steps) == steps:
             run.close_cycle(loop)
         if any(start is not None for _, start in run.violations.values()):
-            self.require_all_outcomes()  # fairness depends on them
+            self.require_all_outcomes()  # a cycle's fairness depends on all outcomes
         if run.violations:
             ledger.record(run, lead.found_length, lead.deviations)
-            # It may have two numbers, and one trace answers both.
+            # `no_exception` may have two indices, and one trace answers both.
             if name == NO_EXCEPTION:
                 ledger.pending -= indices
         elif lead.calm is not None and (end := self.false_at(run, name, length, stuck)) is not None:
@@ -255,20 +265,24 @@ class Confirmer:
         elif follower.has_raised:
             return "an exception in another outcome of a step keeps it from being confirmed"
         elif ledger.graph.pruned(run.node) and not self.fails_at_once(live, name):
-            pass  # the run has not come to rest: a step that a bound holds back is enabled
+            pass  # the state is not final: a bound of the model holds back an enabled step
         else:
             again = "in the guarded model" if fails else "a second time"
             return self.reject(name, live, f"the same steps do not fail {again}")
         return None
 
     def confirm_dead_task(self, lead: Lead) -> str | None:
-        """Record a suspicion, since an endless loop might yet retrieve the task's exception."""
+        """Confirm that a task raised an unretrieved exception. Return None, or why that failed.
+
+        This is recorded only as a suspicion, since an endless loop might yet retrieve the
+        exception.
+        """
         live, deaths = self.live.guarded(self.replayed_with_deaths, lead)
         if not deaths:
             is_outdated = lead.layout is not self.ledger.model.layout
             return None if is_outdated else "no task fails a second time"
         text, death = next(iter(deaths.items()))
-        # A later deviation may be why nothing retrieves it.
+        # Include later delays and faults, which may be why nothing retrieves the exception.
         length = max([death, *(each.step for each in lead.deviations or ())])
         on_step = partial(self.on_confirmed_step, length)
         chosen = None if self.leads.needs_all_outcomes else self.chosen
@@ -292,7 +306,10 @@ class Confirmer:
         return None
 
     def replayed_with_deaths(self, lead: Lead) -> tuple[LiveRun, dict[str, int]]:
-        """Return a lead's run, and the step since which each task that is dead at its end is so."""
+        """Replay a lead. Return its run, and the step at which each failed task raised.
+
+        Only tasks whose exception is still unretrieved at the end are listed, by their description.
+        """
         observer = self.live.observer
         live = LiveRun.begin(observer, lead.origin)
         deaths = dict.fromkeys(observer.dead_tasks(live.state), 0)
@@ -303,9 +320,9 @@ class Confirmer:
         return live, deaths
 
     def fails_at_once(self, live: LiveRun, name: str) -> bool:
-        """Return whether a failure stands, whatever steps may follow.
+        """Return whether a failure stands whatever steps follow, as an exception or invariant does.
 
-        An exception or an invariant does. Other failures rely on the run having come to rest.
+        Other failures count only if the run can take no further step.
         """
         prop = self.properties.get(name)
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
@@ -313,7 +330,8 @@ class Confirmer:
     def replayed(self, lead: Lead) -> tuple[LiveRun, int, int | None]:
         """Return the run of a lead, its length before the calm phase, and where a cycle begins.
 
-        That is known only on the common clock. Otherwise the guarded model notices cycles itself.
+        A cycle is sought only if the programs share one clock. Otherwise the guarded model notices
+        cycles itself.
         """
         live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
         length = len(live.taken)
@@ -333,14 +351,14 @@ class Confirmer:
         )
 
     def false_at(self, run: SampledRun, name: str, calm_start: int, stuck: int) -> int | None:
-        """Return the length for the trace of a suspicion, which ends where the property fails.
+        """Return a length for a suspicion's trace, such that the property is false at its end.
 
-        It shows the `stuck` steps after which nothing new happens, and SHOWN_CALM_STEPS of the calm
-        phase, if it can; else fewer, else more.
+        The preferred length covers the first `stuck` steps, after which nothing new happens, and
+        SHOWN_CALM_STEPS steps beyond `calm_start`. Shorter lengths are tried next, then longer
+        ones. Returns None if the property is true throughout the calm phase.
 
-        The phase begins after `calm_start` steps, and `run.nodes` are the states. A `leads_to`
-        fails where a trigger still lacks its response, and termination fails anywhere. Returns None
-        if the property is true throughout the phase.
+        A `leads_to` is false where a trigger still lacks its response, and termination is always
+        false.
         """
         prop = self.properties[name]
         shown = min(max(calm_start + SHOWN_CALM_STEPS, stuck), len(run.steps))
@@ -354,7 +372,7 @@ class Confirmer:
         return None
 
     def reject(self, name: str, run: LiveRun, reason: str) -> str:
-        """Record and return why a failure does not replay. Raises ModelError if the guards know.
+        """Record and return why a failure does not replay. Raises ModelError if a guard finds why.
 
         The run is followed again with every node compared, to add the first difference to `reason`.
         The text goes into the ledger's `disagreements`, and the property is no longer sought.
@@ -370,7 +388,7 @@ class Confirmer:
         # The guards put off some checks, such as for changed globals, until now.
         self.builder.verify()
         causes = [*dict.fromkeys([reason, cause])]
-        # The user has exempted these from the guards, so one run may affect the next through them.
+        # The guards ignore the names in `harmless`, so through them one run may affect the next.
         if harmless := self.builder.system.network.harmless:
             causes.append(f"all runs share what harmless= names: {', '.join(harmless)}")
         obstacle = f"does not replay: {'; '.join(causes)}"

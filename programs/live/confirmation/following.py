@@ -1,14 +1,15 @@
-"""Confirm a run of programs: take its steps again on the guarded model, which `check` searches.
+"""Confirm a run of asyncio programs, by taking its steps again on the model that `check` searches.
 
-The live run says which step comes next, but a step may have several outcomes there. The problem is
-to find the same one cheaply, since both to compute an outcome and to compare programs are slow.
-A wrong pick may lose a finding, but cannot invent one: every path of the graph is a real run.
+The *live run* was made on real objects, by the executor. The *graph* is the state graph of that
+searched (*guarded*) model. The executor has one step for an action, such as a delivery from a to b,
+whereas the graph has one for each outcome. `lockstep` relates the two.
 
-A *row* is a state of the guarded model: for each slot (a node, a channel), the number of its value.
+The problem is to find the live run's outcome cheaply, since computing outcomes and comparing
+programs are both slow. A wrong pick may lose a failure, but cannot invent one: every path of the
+graph is a real run.
+
+A *row* is a state of the graph, with a number for the value of each node and channel (each *slot*).
 A *position* pairs a live state with its row. Steps after the first NUMBERED_STEPS are *late*.
-
-An action, such as a delivery from a to b, is one step of the executor, whereas the graph has a step
-for each of its outcomes. `lockstep` relates the two.
 """
 
 from __future__ import annotations
@@ -34,16 +35,15 @@ from .chosen_outcomes import ChosenOutcomes
 
 
 class Diverges(Exception):
-    """The graph has no such run. The argument says where the two differ."""
+    """The graph cannot repeat the live run. The argument says where the two differ."""
 
 
 class StepFollower:
-    """Follows a run of programs on the graph, and evaluates only the actions that it takes.
+    """Follows a live run on the graph, and evaluates only the actions that the run takes.
 
-    Whichever outcomes it picks, the result is a run of the guarded model. So it compares states,
-    which is slow, only to tell outcomes apart; with `compares_all`, also to explain a difference.
-    `on_step` gets the number of each step before it is taken. With `chosen`, a late step has only
-    the outcome of the live run.
+    Comparing states is slow, so it is done only to tell outcomes apart. With `compares_all`, all
+    states are compared, to explain a difference. `on_step` gets the number of each step before it
+    is taken. With `chosen`, a late step has only the outcome of the live run.
     """
 
     def __init__(
@@ -62,16 +62,16 @@ class StepFollower:
         self.compares_all = compares_all
         self.on_step = on_step
         self.chosen = chosen
-        self.has_raised = False  # whether an outcome has; the graph omits those after it
+        self.has_raised = False  # an outcome raised, so the graph omits the later outcomes
 
     @gc_disabled(may_collect=False)  # after a collection, a step repeats all inputs of its node
     def follow(
         self, live: LiveRun, max_steps: int | None = None, checked_from: int = 0
     ) -> SampledRun:
-        """Return the run, up to its first violation or exception. Raises Diverges.
+        """Repeat `live` on the graph, up to its first violation or exception. Raises Diverges.
 
-        A property keeps the copy of a program that it gets, so the next step must build another.
-        Hence properties are not evaluated in late steps before the one numbered `checked_from`.
+        Properties are skipped in late steps before step `checked_from`. They are costly: a property
+        keeps the copy of a program that it gets, so the next step must build another copy.
         """
         lockstep = self.lockstep
         number = 0
@@ -115,9 +115,10 @@ class StepFollower:
     def outcomes_towards(
         self, run: SampledRun, position: Position, index: int, state: State
     ) -> dict[Row, int] | None:
-        """As `outcomes`, for the step that takes the live run from `position` to `state`.
+        """Return `outcomes` for the step that takes the live run from `position` to `state`.
 
-        A trace numbers the outcome of each early step, so only a late one may leave the others out.
+        A late step may get only the live run's outcome. An early step needs all outcomes, since a
+        trace numbers them.
         """
         if self.chosen is None or len(run.steps) < NUMBERED_STEPS:
             return self.outcomes(run, index)
@@ -127,7 +128,7 @@ class StepFollower:
         try:
             return self.outcomes(run, index)
         finally:
-            # They apply to this step only. An equal call may choose otherwise later.
+            # The scripts apply to this step only. An equal call may choose otherwise later.
             self.chosen.scripts.clear()
 
     def outcomes(self, run: SampledRun, index: int) -> dict[Row, int] | None:
@@ -152,12 +153,11 @@ class StepFollower:
         return outcomes
 
     def matching(self, before: Position | None, state: State, rows: Sequence[Row]) -> Row:
-        """Return the one of `rows` that is most like `state`. Raises Disagrees.
+        """Return the row in `rows` that is most like the live `state`. Raises Disagrees.
 
-        Each slot narrows the rows down. Where they differ in a node, its latest input usually
-        decides. Only if that fails are the values compared.
-
-        `before` is the position before the step, or None at the start.
+        Each slot narrows the rows down. If they differ in a node, that node's latest input usually
+        decides. Only if that fails are the values compared. `before` is the position before the
+        step, or None at the start.
         """
         lockstep = self.lockstep
         values = lockstep.tables.values
@@ -183,11 +183,12 @@ class StepFollower:
 def has_input(searched: Any, earlier: Any, live: Any) -> bool:
     """Return whether the graph first reached a node's state by the live node's latest call.
 
-    That also tells apart two states that differ only inside an object that cannot be read.
+    This also tells apart two states that differ only inside an object that cannot be read.
 
-    `searched` and `earlier` are the node in the graph after and before the step. Their `variants`
-    differ only in the order of dicts. A `derivation` is the state, call and choices that first led
-    to one, and `history` has the live node's latest call and choices. A frozen node has neither.
+    `searched` and `earlier` are the node in the graph after and before the step. Each has
+    `variants`, which differ only in the order of dicts. A variant's `derivation` is the state, call
+    and choices that first led to it. `history` has the live node's latest call and choices. The
+    result is False for an immutable node, which has no history.
     """
     history = getattr(live.node, "history", None)
     if not is_snapshot(live.node) or history is None:

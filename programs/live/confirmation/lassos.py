@@ -1,9 +1,12 @@
-"""Turn a suspicion into a lasso, although no state on the common clock ever repeats.
+"""Find a cycle that proves a liveness failure in programs whose state includes the time.
 
-Each state there holds the time. But two idle states that differ in nothing else go on alike, if no
-program has used the time on the way from one to the other; see `planned/fingerprints.py`. So the
-steps between them can be taken for ever. The live run only suggests such a pair. The guarded model
-compares its own two states, when it confirms the lasso and whenever the trace is replayed.
+If programs share a clock, each state holds the time, so no state ever repeats. But take two idle
+states that differ only in the time. If no program has used the time between them, the steps between
+them can be repeated for ever (see `planned/fingerprints.py`). The run is then a *lasso*: a prefix
+and a cycle.
+
+The fast run on real objects only suggests such a pair. The *guarded model*, which `check` searches,
+compares its own two states when it confirms the lasso and whenever the trace is replayed.
 """
 
 from __future__ import annotations
@@ -21,9 +24,9 @@ from roamcheck.programs.runtime.discarded import COPIES
 
 
 def extend_to_cycle(phase: CalmPhase) -> int | None:
-    """Go on until a state repeats but for the time, and return the run's length at its first visit.
+    """Extend the run until a state repeats, ignoring the time. Return where the cycle begins.
 
-    Return None, and leave the run at any length, if none does.
+    The result is the run's length at the first visit, or None if no state repeats.
     """
     schedule = phase.schedule
     fingerprints = Fingerprints(schedule)
@@ -52,7 +55,7 @@ def extend_to_cycle(phase: CalmPhase) -> int | None:
 
 
 def differ_only_in_time(first: State, last: State) -> bool:
-    """Compare two states of one run of the guarded model."""
+    """Return whether two states of one run of the guarded model are equal except for the time."""
     return all(a == b or is_same_program(a, b) for a, b in zip(first, last, strict=True))
 
 
@@ -66,7 +69,10 @@ def is_same_program(first: Any, last: Any) -> bool:
 
 
 def describe(snapshot: MergedSnapshot) -> object:
-    """Return all of a program but its time, and how often it has used that. None if unreadable."""
+    """Return a program's state without the time, with its count of clock uses and its timers.
+
+    Return None if the state cannot be read, or if the program has a clock of its own.
+    """
     state = snapshot.variants[0]
     with COPIES.uncollected():
         program: Any = state.restore()

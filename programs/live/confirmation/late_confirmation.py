@@ -1,4 +1,7 @@
-"""`replay` of an unconfirmed run: finish what the search that saved it would have done next."""
+"""Confirm a failing run that a search saved but did not confirm, for the `replay` command.
+
+To confirm a run is to repeat its steps on the model that `check` searches, which gives a trace.
+"""
 
 from __future__ import annotations
 

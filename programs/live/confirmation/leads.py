@@ -1,7 +1,8 @@
-"""A *lead* is a failure or suspicion on live objects that the guarded model has yet to confirm.
+"""Hold the failures that a search has found but not yet confirmed, which are called *leads*.
 
-Almost any step may rebuild the model, which replaces the executor and renumbers its steps. So a
-lead holds all that repeats its run, and depends on nothing in the executor that found it.
+A lead comes from a fast run on real program objects, and must be repeated on the model that `check`
+searches. Almost any step may rebuild that model, which renumbers its steps and replaces the
+executor. So a lead holds everything needed to repeat its run, and does not depend on the executor.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class Effort(NamedTuple):
 
     runs: int
     steps: int
-    longest: int  # of the runs, in steps
+    longest: int  # the steps of the longest run
 
     @classmethod
     def of(cls, ledger: RunLedger) -> Effort:
@@ -35,22 +36,25 @@ class Effort(NamedTuple):
 
 @dataclass(eq=False)
 class Lead:
-    """A failure of the property `name`, which outlives a rebuild of the model."""
+    """One failure of the property `name`, with the steps and choices (`turns`) that repeat it."""
 
     name: str
     origin: Origin
     turns: Sequence[Turn]
-    steps: Sequence[Step]  # to which the turns refer
+    steps: Sequence[Step]  # the model's steps, which `turns` refer to by index
     layout: object  # of the model in which it was found
-    sampled_length: int  # of the run, without its calm phase
+    sampled_length: int  # the run's steps before its final, fault-free phase
     found_length: int  # before shrinking
     effort: Effort  # when it was found
-    calm: Calm | None = None  # for a suspicion, the phase that follows the turns
+    calm: Calm | None = None  # for a liveness failure, the fault-free phase after the turns
     deviations: tuple[Deviation, ...] | None = None  # None for a random run
     needs_shrinking: bool = False
 
     def move_to(self, model: Model) -> None:
-        """Refer to the steps of another build, where a finer tick takes several for each."""
+        """Renumber the steps in `turns` for a rebuilt `model`.
+
+        If the new model's clock has finer ticks, each old tick becomes several steps.
+        """
         indices = {(step.action, step.arguments): n for n, step in enumerate(model.steps)}
         has_ticks = any(map(tick_seconds, model.steps))
         successors = [refined(model, step) if has_ticks else [step] for step in self.steps]
@@ -65,11 +69,12 @@ class Lead:
 
 @dataclass
 class Leads:
-    """What the attempts of one search have found. To confirm a lead often rebuilds the model."""
+    """The leads of one search, and what else must survive when the model is rebuilt."""
 
     by_run: list[list[Lead]] = field(default_factory=list)
     interrupted_at: float | None = None
-    needs_all_outcomes: bool = False  # of each confirmed step, and not only that of the live run
+    # Whether confirmation must compute all outcomes of each step, not only the lead's outcome.
+    needs_all_outcomes: bool = False
 
     @property
     def is_interrupted(self) -> bool:

@@ -1,8 +1,9 @@
-"""The file of a lead, which can be written the moment that a run fails.
+"""Write and read the file of a failing run that is not confirmed yet, which is called a *lead*.
 
-A trace identifies each outcome by the digest of a state, which only the guarded model can compute.
-This file has a trace's header and steps, with empty digests. In their place, the header's
-"unconfirmed" has the choices of the start and of each step, which repeat the run on live objects.
+A trace identifies each outcome by the digest of a state, which only the slow model of `check` (the
+*guarded* model) can compute. This file can be written as soon as a run fails. It has a trace's
+header and steps, with empty digests. The header's "unconfirmed" entry lists the choices made at the
+start and in each step, which suffice to repeat the run.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ DAMAGED = "the unconfirmed run is damaged; restore its file, or search again"
 
 
 def encode_lead(lead: Lead, system: System, model: Model) -> str:
-    """Return the text of the file. `model` is the system's guarded one."""
+    """Return the text of a lead's file. `model` is the guarded model of `system`."""
     assert isinstance(system, NetworkSystem)
     header = {
         "format": NETWORK_TRACE_3,
@@ -59,7 +60,10 @@ def encode_lead(lead: Lead, system: System, model: Model) -> str:
 
 
 def decode_lead(recording: NetworkRecording) -> Lead:
-    """Return the lead of a file. Its steps are mere names until `move_to`. Raises FileError."""
+    """Return the lead stored in a file. Raises FileError.
+
+    Its steps are placeholders until `Lead.move_to` binds them to a model.
+    """
     stored = recording.inputs["unconfirmed"]
     steps = [Step(s.kind, s.arguments, StepKind.PROTOCOL, lambda _: None) for s in recording.steps]
     try:

@@ -1,7 +1,8 @@
-"""Find the step of a calm phase from which on a run shows nothing new, to end a suspicion's trace.
+"""Decide where to end the trace of a run that seems to hang.
 
-Beside a heartbeat, a hang has no last step. But some tasks never wake again, and the others only
-return to lines at which they have waited before. The trace must go on until both are true.
+If a heartbeat keeps running, a hung run has no last step. But at some point it is *stuck*: some
+asyncio tasks never wake again, and the others only return to lines at which they have waited
+before. This module finds that point in the run's final, fault-free phase.
 """
 
 from __future__ import annotations
@@ -20,16 +21,16 @@ from roamcheck.programs.runtime.frames import is_users, suspended_frames
 
 class Wait(NamedTuple):
     future: ref[Any]  # a strong reference would put off finalizers
-    since: int  # the length of the run
+    since: int  # the length of the run when the wait began
 
 
 class StuckTasks:
-    """Looks at the tasks of a run after each step."""
+    """Tracks where each task of a run waits, and since when. Call `look` after each step."""
 
     def __init__(self, run: LiveRun) -> None:
         self.run = run
         self.waits: dict[int, Wait] = {}  # by the address of a task
-        self.places: set[object] = set()  # at which any task has waited
+        self.places: set[object] = set()  # the stacks of lines at which tasks have waited
         self.start = len(run.taken)
         self.last_news = self.start  # the length of the run at the latest new place
 
@@ -69,7 +70,7 @@ class StuckTasks:
 def stuck_point(phase: CalmPhase, most_steps: int) -> int:
     """Extend a new phase to up to `most_steps`, and return the run's length when it got stuck.
 
-    The phase ends early once nothing new has happened for as long as a suspicion takes at least.
+    The phase ends early once nothing new has happened for `SETTLING.least_steps` steps.
     """
     run = phase.run
     tasks = StuckTasks(run)

@@ -1,13 +1,15 @@
-"""Run one plan, and list the plans that branch from it. Read the modules in this order:
+"""Run asyncio programs with a few chosen delays and faults, for `check --deviations` and hunts.
 
-* `plans.py` says what a deviation is, and what it costs.
-* `execution.py` follows one plan, and otherwise the natural schedule. `start_up.py` lets servers
-  start first.
+In the *natural* run nothing is late or broken. A *deviation* is one departure from it, such as a
+late message or a crash. A *plan* lists the deviations of one run. Read the modules in this order:
+
+* `plans.py` defines plans and their cost.
+* `execution.py` runs one plan. `start_up.py` lets servers start before their clients.
 * `alternatives.py` lists the plans that have one more deviation.
 * `holds.py` and `lengths.py` choose how long a delay is, and `landings.py` where exactly it ends.
-* `approaches.py` sees a value near its limit, and `appointments.py` brings deviations there.
-* `cycles.py` observes what shows that a plan would only repeat another.
-* `known_states.py` lets an execution end where another has gone on. `lookout.py` looks its states
-  up, by their `fingerprints.py`.
-* `improvised.py` needs no plan: it takes its deviations as it goes, for a hunt.
+* `approaches.py` notices a value that nears a limit, and `appointments.py` adds deviations there.
+* `cycles.py` detects that a plan would only repeat another.
+* `known_states.py` ends a run in a state that an earlier run has explored. `lookout.py` looks
+  states up there, by the digests of `fingerprints.py`.
+* `improvised.py` picks deviations during the run, without a plan, for random testing (a *hunt*).
 """

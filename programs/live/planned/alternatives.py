@@ -1,8 +1,13 @@
-"""List the plans that branch from an execution after its last deviation.
+"""List the ways to add one more delay, fault or reordering to a run, for `check --deviations`.
 
-Every enabled event and every option of a choice is offered, so a high enough level reaches any
-execution. What is unlikely to show anything new counts as two deviations. For example, the inputs
-of two nodes commute unless a property sees both, and a delay of the first reorders them anyway.
+Each such *deviation* departs from the *natural* event, which would come next if nothing went wrong.
+A *plan* lists the deviations of one run, and its *level* is their total cost. To *offer* a
+deviation is to add a plan that has it to the search.
+
+Every enabled event and every option of a choice is offered, so a high enough level reaches any run.
+A deviation that is unlikely to show anything new costs two. An example is swapping the inputs of
+two different nodes. They commute unless a property sees both, and a delay of the first input
+reorders them anyway.
 """
 
 from __future__ import annotations
@@ -26,13 +31,16 @@ from .lengths import Lengthening
 from .plans import Delay, Fork, IdleState, Move, Plan, Point, Take
 from .start_up import StartUp
 
-FREE = 0  # another form of the deviation that the plan has already
+FREE = 0  # the cost of another form of a deviation that the plan already has
 USUAL = 1
 UNLIKELY = 2
 
 
 class Alternatives:
-    """Collects in `plans` those up to the level `limit`, and the delays that await a length."""
+    """Collects the plans that extend `plan`, up to the level `limit`.
+
+    `plans` also gets a `Lengthening` for each delay whose length is chosen after the run.
+    """
 
     def __init__(
         self,
@@ -49,7 +57,7 @@ class Alternatives:
         self.start_up = start_up
         self.plans: list[Plan | Lengthening] = []
         self.room = limit - plan.level
-        self.surcharge = 0  # for a deviation in yet another round of the same timers
+        self.surcharge = 0  # the extra cost of a deviation while the timers only repeat themselves
 
     @property
     def has_room(self) -> bool:
@@ -72,7 +80,10 @@ class Alternatives:
     # ---- instead of the natural event ------------------------------------------------------------
 
     def replace(self, point: Point, natural: Event | None, possible: Sequence[Event]) -> None:
-        """Offer each other event, and each crash within one. At rest, nothing is `natural`."""
+        """Offer each possible event in place of `natural`, and a crash in the middle of each event.
+
+        `natural` is None if nothing is left to happen.
+        """
         for event in possible:
             if event.rank is Rank.OPTIONAL:
                 is_merge = event.key.action == DELIVER_TOGETHER
@@ -93,7 +104,7 @@ class Alternatives:
                 self.offer(move._replace(wait=event.wait), cost=cost)
         elif event.key in self.start_up.early:
             self.offer(move, cost=UNLIKELY)
-        elif is_rival and natural.rank is Rank.RESUME:  # the pause has been paid for
+        elif is_rival and natural.rank is Rank.RESUME:  # the pause was counted already
             self.offer(move, cost=FREE)
         else:
             self.offer(move, cost=USUAL if is_rival or event.source == ENVIRONMENT else UNLIKELY)
@@ -108,19 +119,22 @@ class Alternatives:
         return EventKey(event.key.action, arguments) if any(crashes) else None
 
     def delay(self, point: Point, natural: Event, ready: Sequence[Event], cost: int) -> None:
-        """Offer the shortest delay in which something else happens, such as a `ready` event."""
+        """Offer to delay `natural` just long enough for something else to happen first.
+
+        `ready` lists the events that could happen now.
+        """
         if natural.rank in (Rank.RESUME, Rank.TIME):
             return
         for is_overtaken in (False, True) if natural.is_unordered else (False,):
             move = Delay(point, length=0, is_overtaken=is_overtaken)
             hold = Hold.of(move, natural, self.schedule)
-            if all(map(hold.covers, ready)):  # to hold it for no time is the natural schedule
+            if all(map(hold.covers, ready)):  # a delay of length 0 would change nothing
                 self.lengthen(hold, cost=cost)
             else:
                 self.offer(move, cost=cost)
 
     def lengthen(self, hold: Hold, cost: int) -> None:
-        """Offer the next longer form of a delay that would end now."""
+        """Offer a longer version of the delay `hold`, which would otherwise end now."""
         endings = [move for move in self.plan.moves if move.point.number > hold.move.point.number]
         plan = self.extended(hold.move, *endings, cost=cost)
         if plan.level <= self.limit:
@@ -141,10 +155,11 @@ class Alternatives:
         met: Sequence[Event] = (),
         has_endings: bool = True,
     ) -> None:
-        """Offer the other options of the step just taken, beyond those that `move` has fixed.
+        """Offer the other options of each choice in the step just taken, unless `move` fixes it.
 
-        `before` has the events that were possible beside it, and `met` the inputs that a delay has
-        brought together with it. Without `has_endings`, another plan varies how a crash shows.
+        `before` lists the other events that were possible before the step. `met` lists the inputs
+        that a delay has made coincide with the step. If `has_endings` is false, the ways in which a
+        peer sees a crash are left to another plan.
         """
         script = [choice.taken for choice in choices]
         is_natural = move.is_ending or all(each.point != move.point for each in self.plan.moves)
@@ -165,14 +180,14 @@ class Alternatives:
                     self.offer(varied._replace(kinds=kinds), cost=USUAL)
 
     def overlap(self, move: Take, choice: Choice, before: Sequence[Event]) -> None:
-        """Offer a pause together with each input that could arrive in it, and one without."""
+        """Offer to pause a busy event loop: with each input that could then arrive, and alone."""
         if not self.has_room:
             return
         assert choice.call is not None
         pause = move._replace(kinds=(*move.kinds, DeviationKind.OVERLAP))
         for key, wait in dict(self.inputs(choice.call.name, before)).items():
             arrival = Take(Point(move.point.number + 1), key)
-            # Time passes before the loop gets busy, since a `latency` lets none pass in a pause.
+            # Wait before the pause, since with a `latency` no time can pass during a pause.
             self.offer(pause._replace(wait=move.wait + wait), arrival, cost=USUAL)
         self.offer(pause, cost=UNLIKELY)
 
@@ -186,7 +201,7 @@ class Alternatives:
 
 
 def is_detail(move: Take, choice: Choice) -> bool:
-    """Return whether a choice only says how a fault or merge turns out: where a crash cuts, say."""
+    """Return whether a choice is just a detail of a fault or merge, such as where a crash hits."""
     is_merge = move.key is not None and move.key.action == DELIVER_TOGETHER
     if DeviationKind.FAULT not in move.kinds and not is_merge:
         return False

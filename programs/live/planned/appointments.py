@@ -1,12 +1,13 @@
-"""Give deviations to those rounds of an endless loop in which something is about to change.
+"""Make the search inject delays and faults late in a run, just where something is about to change.
 
-The tenth poll only repeats the ninth, unless a token expires just after it. So an execution makes
-an *appointment* with each slow timer, and with the closest approach to each limit, if it has
-offered no deviations there. That is a free plan, which goes to that time and treats the nearest
-rounds as new. It *jumps* there if the way is long, as an epilogue does.
+The search injects no such *deviations* in the rounds of a loop that only repeat earlier rounds. But
+the tenth poll does matter if a token expires just after it. So a run makes an *appointment* for
+each slow timer, and for the moment when a value is closest to a *limit* (as in `if sent >= 100`),
+unless it has tried deviations there.
 
-The execution of an appointment makes further ones only for what is new to it, so they come to an
-end. Times are in microseconds.
+An appointment is a further run, at no cost, that goes to that time and tries deviations in the
+nearest rounds. If the way is long, the clock *jumps* over idle rounds. That run makes appointments
+only for changes that are new to it, so the chain ends. Times are in microseconds.
 """
 
 from __future__ import annotations
@@ -26,32 +27,33 @@ from .plans import DELAY_LIMITS, TOLERANCE, Appointment, Habits, Plan, Point, Pr
 from .routine import Routine
 
 TRAFFIC = (Rank.JOB, Rank.MESSAGE)
-REACH = DELAY_LIMITS[0] + TOLERANCE  # of one delay; a longer timer is *slow*
-ALIGNING_ROUNDS = 12  # that a jump may leave to be run, so that it keeps all loops in step
+REACH = DELAY_LIMITS[0] + TOLERANCE  # the longest ordinary delay; a longer timer is *slow*
+ALIGNING_ROUNDS = 12  # a jump may fall short by up to this many rounds, to keep all loops in phase
 
 
 class Change(NamedTuple):
-    """The rounds around a slow timer or a limit."""
+    """The interval of time in which a slow timer fires, or a value comes closest to a limit."""
 
     first: int
     last: int
     subject: str
     place: str
-    since: int  # the time from which it was foreseeable
+    since: int  # when the timer was set, or the value began to move
 
 
 class Agenda:
-    """Records where an execution offers deviations, after its own last one."""
+    """Records at which times a run proposes further deviations, and makes appointments for gaps."""
 
     def __init__(self, plan: Plan, schedule: Schedule) -> None:
         self.plan = plan
         self.schedule = schedule
-        self.tried: list[tuple[int, int]] = []  # the first and last time of each stretch of them
-        self.first_skipped: int | None = None  # the first later time that has had none so far
-        self.has_come_far = False  # in steps, on the way to its own appointment
-        self.skipped: list[tuple[int, Rank]] = []  # the steps that got none
+        self.tried: list[tuple[int, int]] = []  # the intervals of time with deviations
+        self.first_skipped: int | None = None  # the first time after `tried` without deviations
+        self.has_come_far = False  # whether this run took many steps to its own appointment
+        self.skipped: list[tuple[int, Rank]] = []  # time and rank of steps without deviations
         self.idle: list[tuple[int, Point]] = []
-        self.slow: dict[Timer, int] = {}  # those that have fired, with the number of their round
+        # The slow timers that have fired, with their round's number.
+        self.slow: dict[Timer, int] = {}
         self.rounds: Counter[object] = Counter()
 
     def note_point(self, event: Event | None, has_offered: bool) -> None:
@@ -72,7 +74,10 @@ class Agenda:
                 self.rounds[loop_of(timer)] += 1
 
     def appointments(self, routine: Routine, unreached: set[str]) -> list[Prolong]:
-        """At the end, return one for each group of changes. Add the places that get none."""
+        """Return an appointment for each group of nearby `Change` intervals, after the run.
+
+        The source lines of timers and limits that cannot be reached are added to `unreached`.
+        """
         known = {subject for each in self.plan.appointments for subject in each.known}
         changes = sorted([*self.timer_changes(routine), *self.limit_changes(routine)])
         groups: list[list[Change]] = []
@@ -94,12 +99,15 @@ class Agenda:
         return any(change.first <= time <= change.last for time, _ in self.skipped)
 
     def timer_changes(self, routine: Routine) -> Iterator[Change]:
-        """A message that is sent shortly before a timer may arrive after it."""
+        """Yield a `Change` for the first rounds of each slow timer.
+
+        It begins at the last message shortly before the timer, which a delay could make miss it.
+        """
         traffic = [time for time, rank in self.skipped if rank in TRAFFIC]
         pending = [t for t in self.schedule.timers if is_slow(t) and not routine.has_seen(t)]
         rounds = self.slow | {timer: self.rounds[loop_of(timer)] for timer in pending}
         for timer, number in rounds.items():
-            # After a deviation, or a long way, a second round is not worth another journey.
+            # After a deviation or many steps, only the timer's first round is worth another run.
             if number >= (1 if self.plan.cost or self.has_come_far else ROUNDS):
                 continue
             earliest = timer.due - max(REACH, routine.longest_beat)
@@ -120,7 +128,7 @@ class Agenda:
                 period = each.period
             else:
                 continue  # a count that is too far away
-            # A margin of zero may be the round in which the limit is reached, or the one before.
+            # If the value has reached its limit, either this round or the one before may matter.
             lead = period if each.least < each.stride / 2 else 0
             first = closest - lead
             yield Change(first, closest + period, repr(limit), limit.place, each.began)
@@ -131,7 +139,7 @@ class Agenda:
         first = min(group[0].first, group[0].last - routine.longest_beat) - TOLERANCE
         steps = routine.whole.steps_until(first, now)
         is_far = steps > QUIET.steps
-        # Each branch repeats the way. So a jump does not wait for the counts that this run did.
+        # Every later run repeats these steps, so jump early instead of waiting for counters.
         start = max(routine.calm_time or now, *(each.since for each in group)) if is_far else first
         earlier = [point for time, point in self.idle if time < start + is_far]
         appointment = Appointment(
@@ -150,12 +158,15 @@ def is_slow(timer: Timer) -> bool:
 
 
 def loop_of(timer: Timer) -> object:
-    """One line may serve an hourly job and a daily one, but a jitter makes no other loop."""
+    """Return a key for the loop that sets a timer: its node, its site and its rough duration.
+
+    One line may serve an hourly job and a daily job, but jitter should not split a loop.
+    """
     return timer.node, timer.site, timer.duration.bit_length()
 
 
 def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
-    """Yield those that are still far at the end, unless a jump of the clock can reach them."""
+    """Yield the limits that a value is still nearing at the end, and no clock jump can reach."""
     visited = {place for each in plan.appointments for place in each.places}
     for limit, each in routine.approaches.by_limit.items():
         if each.lows >= TREND and each.goes_on(now) and each.rounds_left > 1:
@@ -167,10 +178,11 @@ def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
 
 
 def jump_towards(appointment: Appointment, schedule: Schedule, habits: Habits) -> int:
-    """Return how far an idle run may jump, so that it looks as if it had taken every round.
+    """Return how far the clock may jump towards an appointment, or 0 if it may not.
 
-    It lands where the fast loops are due anyway, and passes no other timer. A whole round is left
-    before the appointment, in which the programs get over the jump.
+    The jump should look as if every round had run. So it lands where the fast loops are due anyway,
+    and passes no other timer. It leaves one whole round before the appointment, for the programs to
+    recover.
     """
     now = schedule.now
     beats = (timer for timer in schedule.timers if timer.site in habits.beats)

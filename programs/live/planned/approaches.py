@@ -1,10 +1,12 @@
-"""Tell a value that nears a limit from one that merely changes.
+"""Detect that a value in the user's code is nearing a limit, so that a run does not stop too early.
 
-A value *approaches* its limit while its margin (`runtime/time/margins.py`) keeps setting new lows.
-So a count of idle seconds that each heartbeat resets approaches only until the first heartbeat.
+A value's *margin* is its distance from the limit: 3 for `len(batch) >= 10` with seven items (see
+`programs/runtime/time/margins.py`). The value *approaches* the limit while its margin keeps setting
+new *lows*. So a count of idle seconds that each heartbeat resets approaches only until the first
+heartbeat.
 
-An execution is not calm while a count approaches, since only more rounds can bring it there. It
-need not wait for a clock reading, which a jump brings there too.
+A run must go on while a count approaches, since only more rounds bring the count there. It need not
+wait for a clock reading, since the clock can be made to jump ahead.
 
 Times are in microseconds, and the passing of time counts as no step.
 """
@@ -20,8 +22,8 @@ from roamcheck.programs.live.ending import EXECUTION, QUIET, Stretch
 from roamcheck.programs.runtime.time.dates import UNITS
 from roamcheck.programs.runtime.time.margins import Limit, Margin
 
-NOISE = 0.001  # each reading moves a clock a little
-TREND = 3  # lows, from which the rest of the way is estimated
+NOISE = 0.001  # smaller changes of a margin are ignored, since each reading moves a clock
+TREND = 3  # the number of lows needed to estimate when the limit will be reached
 CLOCK_TOLERANCE = 0.35  # a reading in whole seconds may be off by one in three
 
 
@@ -33,15 +35,15 @@ class Approach:
     latest: int  # the time of the least margin
     may_be_count: bool
     lows: int = 1
-    interval: int = 0  # between the last two
-    trend_time: int = -1  # when it had enough of them for a TREND
+    interval: int = 0  # the time between the last two lows
+    trend_time: int = -1  # when `lows` reached TREND
     has_receded: bool = False
-    reads_clock: bool = False  # whether the step of the latest low did
+    reads_clock: bool = False  # whether a clock was read in the step of the latest low
 
     def note(self, margin: Margin, now: int, reads_clock: bool) -> None:
         self.has_receded |= margin.size > self.least + NOISE
         if margin.size >= self.least - NOISE:
-            # A count may stand still for long before it sets out.
+            # Move `began` forward while the value has not started to change.
             if self.lows == 1 and margin.size <= self.least + NOISE:
                 self.began = now
             return
@@ -58,7 +60,10 @@ class Approach:
             self.trend_time = now
 
     def goes_on(self, now: int) -> bool:
-        """The second low of a sawtooth may only show that the watch began within a tooth."""
+        """Return whether the value is still approaching its limit.
+
+        A margin that has also risen needs TREND lows, since a sawtooth can set two lows by chance.
+        """
         if self.lows < (TREND if self.has_receded else 2):
             return False
         return now - self.latest <= 2 * max(self.interval, self.period)
@@ -88,7 +93,7 @@ class Approach:
 
 
 class Approaches:
-    """Follows the margins of one stretch."""
+    """Keeps an `Approach` for each limit that is met during one part of a run."""
 
     def __init__(self, stretch: Stretch) -> None:
         self.stretch = stretch
@@ -108,7 +113,7 @@ class Approaches:
                 )
 
     def counts(self, now: int) -> Iterator[Approach]:
-        """Yield those that go on, and that a jump might not advance."""
+        """Yield the approaches that still go on, and that a jump of the clock might not advance."""
         for each in self.by_limit.values():
             if each.goes_on(now) and (each.may_be_count or not each.may_be_time):
                 yield each

@@ -1,19 +1,22 @@
-"""Observe the rounds in which a run only waits, as workers do that poll for a job due after 31 s.
+"""Detect when a delay or fault in a later round of a polling loop would show nothing new.
 
-No state repeats there, since that timer comes closer. But two idle states may differ in nothing
-else: each deadline is either as far ahead as before, or *fixed*. If no program has used the time in
-between, the natural run is in a `Cycle`, and stays in it until the first fixed deadline.
+Suppose that workers poll for a job that is due after 31 s. No state repeats, since the job's timer
+comes closer. But two idle states may differ in nothing else: each deadline is either as far ahead
+as before, or *fixed* in time. If no program has used the time in between, the fault-free
+(*natural*) run is in a `Cycle` until the first fixed deadline.
 
-The same deviation in a later round of it is an *echo*. Its execution is that of the first round,
-shifted in time, up to that deadline. So it may well show something new: a late reply can start a
-backoff that ends just as the job comes. It cannot once the first round's execution has become
-*steady*, which means that it repeats with the cycle's period. From there on a shift makes no
-difference, so an echo that is steady before the deadline has the very same state.
+The search tries each delay or fault (*deviation*) in each round. The same deviation in a later
+round is an *echo*. An echo's run is the first round's run shifted in time, up to the fixed
+deadline. It may show something new there: a late reply can start a backoff that ends just as the
+job comes.
 
-Without a fixed deadline, the states simply repeat. Then it is enough to compare those in which two
+A run is *steady* once it repeats with the cycle's period. From then on the shift makes no
+difference. So an echo that is steady before the deadline shows nothing new.
+
+Without a fixed deadline, states simply repeat, and it suffices to compare the states in which two
 deviations begin.
 
-This module only observes. `searches/deviations/repetitions.py` leaves the plans out.
+This module only observes. `programs/searches/deviations/repetitions.py` skips the runs.
 """
 
 from __future__ import annotations
@@ -43,7 +46,7 @@ from .start_up import StartUp
 
 
 class IdleStates:
-    """Reads the states of one execution."""
+    """Takes comparable summaries (`IdleState`) of the states of one run."""
 
     def __init__(self, schedule: Schedule, start_up: StartUp) -> None:
         self.schedule = schedule
@@ -51,7 +54,7 @@ class IdleStates:
         self.fingerprints = Fingerprints(schedule)
 
     def read(self) -> IdleState | None:
-        """Return None unless all that decides the future can be compared."""
+        """Return the present `IdleState`, or None if part of the state cannot be compared."""
         schedule = self.schedule
         if self.start_up.early or schedule.is_congested or schedule.lag:
             return None
@@ -68,7 +71,7 @@ class IdleStates:
 
 
 class Rounds(NamedTuple):
-    """Where an execution is in a cycle."""
+    """A `Cycle`, located by the numbered points at which the schedule picks the next event."""
 
     cycle: Cycle
     start: int  # the number of its first point
@@ -76,15 +79,15 @@ class Rounds(NamedTuple):
 
 
 class CycleFinder:
-    """Finds the cycles of the natural run, and marks its branches that are echoes."""
+    """Finds the cycles of the natural run, and marks which plans that branch from it are echoes."""
 
     def __init__(self, states: IdleStates) -> None:
         self.states = states
-        self.clock_uses: object = None  # in the previous idle state
+        self.clock_uses: object = None  # `clock_uses()` in the previous idle state
         self.earlier: defaultdict[str | None, list[tuple[int, IdleState]]] = defaultdict(list)
         self.found: list[Rounds] = []
-        self.times: dict[int, int] = {}  # by the number of a point
-        self.before: dict[int, tuple[IdleState, int]] = {}  # likewise, with the busy steps
+        self.times: dict[int, int] = {}  # the time at each point, by the point's number
+        self.before: dict[int, tuple[IdleState, int]] = {}  # state and `busy_steps`, by point
 
     def note(self, point: Point, is_idle: bool, is_repeating: bool) -> None:
         now = self.times[point.number] = self.states.schedule.now
@@ -110,7 +113,11 @@ class CycleFinder:
         self.earlier[state.pattern].append((number, state))
 
     def with_fork(self, plan: Plan) -> Plan:
-        """Say in which state a plan leaves the natural run, if its moves mean the same anywhere."""
+        """Return the plan with `fork` set to the state in which it leaves the natural run.
+
+        The plan is unchanged if that state is unknown, or if its moves make sense only at their
+        point.
+        """
         number = plan.moves[0].point.number
         keys = [move.key for move in plan.moves if isinstance(move, Take) and move.key]
         is_numbered = any(key.request is not None for key in keys)
@@ -145,7 +152,7 @@ class CycleFinder:
 
 
 def cycle_between(first: IdleState, second: IdleState) -> Cycle | None:
-    """Compare two states with the same pattern."""
+    """Return the cycle between two states that differ only in their deadlines, or None."""
     period = second.now - first.now
     pairs = [*zip(first.deadlines, second.deadlines, strict=True)]
     if any(later not in (earlier, earlier + period) for earlier, later in pairs):
@@ -163,14 +170,14 @@ def in_round(move: Move, start: int) -> Hashable:
 
 
 class Steadiness:
-    """Watches from when on an execution with a deviation in a cycle's first round is steady."""
+    """Finds the time from which a run is steady, after a deviation in a cycle's first round."""
 
     def __init__(self, states: IdleStates, echo: Echo) -> None:
         self.states = states
         self.echo = echo
-        self.seen: set[tuple[Hashable, int]] = set()  # each with its time
+        self.seen: set[tuple[Hashable, int]] = set()  # (rhythm, time) of each idle state so far
         self.since: int | None = None
-        self.is_open = True  # whether the execution must go on to show that
+        self.is_open = True  # whether the run must go on to find `since`
 
     def note_idle(self) -> None:
         cycle = self.echo.cycle
@@ -188,22 +195,25 @@ class Steadiness:
 
 
 class Repeats:
-    """All that one execution observes for the search to tell which plans only repeat others."""
+    """Gathers, during one run, the evidence by which the search skips redundant runs."""
 
     def __init__(self, plan: Plan, limit: int, schedule: Schedule, start_up: StartUp) -> None:
         self.states = IdleStates(schedule, start_up)
-        # With room for a second deviation, each round has branches of its own.
+        # Echoes are sought only at level 1: a second deviation would make the rounds differ.
         has_echoes = not plan.moves and limit == 1 and plan.habits.endless
         self.finder = CycleFinder(self.states) if has_echoes else None
         self.steadiness = None if plan.echo is None else Steadiness(self.states, plan.echo)
-        self.clock_uses: object = None  # at the first deviation
+        self.clock_uses: object = None  # `clock_uses()` at the first deviation
 
     def note_deviation(self) -> None:
         if self.clock_uses is None:
             self.clock_uses = self.states.fingerprints.clock_uses()
 
     def note(self, point: Point, is_idle: bool, is_repeating: bool) -> None:
-        """Look at a point after the last deviation. None is offered while it `is_repeating`."""
+        """Observe a point after the last deviation.
+
+        `is_repeating` says that the timers only repeat, so that no deviation is tried there.
+        """
         if self.finder is not None:
             self.finder.note(point, is_idle, is_repeating)
         elif self.steadiness is not None and self.steadiness.is_open and is_idle:
@@ -221,7 +231,11 @@ class Repeats:
         return self.clock_uses not in (None, self.states.fingerprints.clock_uses())
 
     def steady_since(self, has_longest_delay: bool) -> int | None:
-        """A delay that has no longer form here may have one in an echo: up to a fixed deadline."""
+        """Return the time from which the run was steady, or None if it never was.
+
+        With `has_longest_delay`, no longer delay was worth trying here. But an echo might try one,
+        up to a fixed deadline, so the result is at least the latest end of an ordinary delay.
+        """
         if self.steadiness is None or (since := self.steadiness.since) is None:
             return None
         latest_end = self.steadiness.echo.first + DELAY_LIMITS[0] + TOLERANCE

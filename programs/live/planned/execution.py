@@ -1,7 +1,13 @@
-"""Run one plan on live objects: its moves at their points, and the natural schedule elsewhere.
+"""Run asyncio programs once with a given list of delays and faults, and propose further runs.
 
-Programs cannot be copied, so every execution starts afresh. The model must have the common clock,
-on which time passes in steps of its own, and a timer fires only when it is due.
+The list is a *plan*, and each delay or fault is a *deviation*. The plan's *moves* apply at numbered
+*points* of the run. Everywhere else the run takes the *natural* event, which comes next if nothing
+goes wrong. After its last move, the run *offers* plans with one more deviation: its *branches*. A
+*hold* is a delay in progress. An *appointment* is a later time at which to try deviations, as when
+a slow timer fires.
+
+Programs cannot be copied, so every run starts afresh. All programs must share one clock, on which
+time passes in steps of its own, and a timer fires only when it is due.
 """
 
 from __future__ import annotations
@@ -56,15 +62,17 @@ from .plans import (
 from .routine import Routine
 from .start_up import StartUp
 
-SERIALS_PER_POINT = 1_000_000  # more than any way to an appointment uses
+SERIALS_PER_POINT = 1_000_000  # more event serials than a run uses on its way to an appointment
 
 
 class Execution:
-    """Runs when it is created. Its `branches` go up to the level `limit`.
+    """One run of a plan, which the constructor carries out.
 
-    It watches whether the `liveness` properties settle, and goes on after an `ignored` failure.
-    With no deviation left, it ends in a `known` state. Only one that `is_thorough` watches limits.
-    Unless it `may_jump`, it takes every round on the way to an appointment.
+    * `limit` is the highest level (total cost of deviations) that its `branches` may have.
+    * `liveness` lists the liveness properties to judge. Failures in `ignored` do not end the run.
+    * `known` has states explored before. The run ends at one if it has no room for a deviation.
+    * `is_thorough` makes it watch for values that near a limit in the user's code.
+    * `may_jump` lets the clock skip rounds on the way to an appointment.
     """
 
     bound = EXECUTION
@@ -84,17 +92,17 @@ class Execution:
     ) -> None:
         self.plan = plan
         self.may_jump = may_jump
-        self.appointment: Appointment | None = None  # the latest that it has kept
+        self.appointment: Appointment | None = None  # the latest appointment reached
         self.has_jumped = False
         self.greatest_jump = 0  # on the way to the latest appointment
         self.margins = MarginWatch() if is_thorough else None
-        if is_thorough:  # hourly timers are common, and an appointment gets there much sooner
+        if is_thorough:  # leave hourly timers to appointments, which reach them much sooner
             self.bound = replace(self.bound, reach=self.bound.reach - 1)
         self.unreached: set[str] = set()  # the places of the limits and timers that are too far
         self.ignored = ignored
         self.on_step = on_step
         self.executor = observer.executor
-        self.moves = deque(plan.moves)  # that are still to come
+        self.moves = deque(plan.moves)  # the moves that are still to come
         start = Take(START, key=None)
         if self.moves and isinstance(self.moves[0], Take) and self.moves[0].point == START:
             start = self.moves[0]
@@ -102,7 +110,7 @@ class Execution:
         guards = self.executor.objects.classes.guards
         assert isinstance(guards, OwningGuards)
         self.watch = guards.live_watch
-        # Most steps before the last move are those of the execution that has proposed it.
+        # The steps that an earlier run has taken already need fewer checks by the guards.
         passed = (m.point.number for m in plan.moves if m.point.history in self.watch.histories)
         self.first_new_point = max(passed, default=START.number)
         self.watch.is_retracing = self.first_new_point > START.number
@@ -120,17 +128,18 @@ class Execution:
         self.reactions = Reactions(self.schedule)
         self.agenda = Agenda(plan, self.schedule)
         self.holds: list[Hold] = []
-        self.free_notices: set[EventKey] = set()  # of which one may be late at no cost
-        self.released: Hold | None = None  # whose first event has yet to be taken
-        self.released_at: int | None = None  # the steps before the last deviation has ended
+        # A peer may learn of a disconnect late. One of these notices may be delayed at no cost.
+        self.free_notices: set[EventKey] = set()
+        self.released: Hold | None = None  # a delay that has ended, until its first event is taken
+        self.released_at: int | None = None  # the run's length when its last deviation ended
         self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
         self.starved: Timer | None = None
-        self.failing_when_calm: list[str] = []  # the properties that would fail at rest
+        self.failing_when_calm: list[str] = []  # properties that fail if the run ends here
         self.lookout: Lookout | None = None
         if known is not None and not self.alternatives.room:
             self.lookout = Lookout(known, self.alternatives, self.goals, self.reactions)
-        self.is_foreseen = False  # whether it has ended because its future is known
-        self.has_used_time = True  # whether a program may have, since the first deviation
+        self.is_foreseen = False  # whether the run ended early, at a state explored before
+        self.has_used_time = True  # whether a program may have read the time since deviating
         if not self.moves:
             self.alternatives.vary(start, choices)
         self.end = self.complete()
@@ -157,7 +166,7 @@ class Execution:
         return end
 
     def may_be_endless(self) -> bool:
-        """To watch margins is slow, and of no use in a run that comes to rest by itself."""
+        """Return whether the run may never end by itself. Only then is it worth watching limits."""
         if self.plan.habits.has_loops:
             return True
         return not self.plan.moves and max(self.routine.fired.values(), default=0) >= ROUNDS
@@ -167,7 +176,7 @@ class Execution:
             end = self.run_to_end()
         finally:
             MARGINS.set(None)
-        # The execution that proposed this plan got as far as its last deviation.
+        # The run that proposed this plan reached these moves, so this run has failed to repeat it.
         if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
             return End.LOST
         if end in PASSING:  # after any other end, the programs may be beyond the last state
@@ -184,13 +193,13 @@ class Execution:
         return end
 
     def judge_calm(self) -> End | None:
-        """Evaluate the properties that are about the end, and return how one fails, if any does."""
+        """Evaluate the final-state and liveness properties. Return the `End` if one fails."""
         self.failing_when_calm = self.run.observer.suspects_at_rest(self.run.state)
         self.goals.settle(self.on_step)
         return self.mishap() or (End.UNSETTLED if self.goals.suspected else None)
 
     def renew_moves(self) -> None:
-        """Renew `concurrent_moves` if nothing is pending. That counts as no deviation."""
+        """Refill the budget `concurrent_moves` if nothing is pending. This is no deviation."""
         if (step := self.schedule.lister.renewal) is not None:
             key = EventKey(RENEW, ())
             event = Event(Rank.OPTIONAL, key, step, source=key, node=None)
@@ -198,7 +207,7 @@ class Execution:
                 self.reactions.note(event)
 
     def mishap(self) -> End | None:
-        """Return why the latest step ends the execution, if it does."""
+        """Return the `End` if the latest step has failed, raised or left the model's bounds."""
         run = self.run
         run.failures = [name for name in run.failures if name not in self.ignored]
         if run.failures:
@@ -209,14 +218,20 @@ class Execution:
 
     @cached_property
     def habits(self) -> Habits:
-        """The plan's habits, corrected by this execution. If they differ, it must be repeated."""
+        """The plan's `Habits`, such as which timers are endless, updated by what this run saw.
+
+        If they differ from the plan's, the run must be repeated.
+        """
         if self.start_up.has_waited_in_vain:  # so this was not the natural run
             return self.plan.habits._replace(late_ports=self.start_up.opened_late)
         return self.routine.habits_at_bound() if self.end is End.STEP_BOUND else self.plan.habits
 
     @property
     def marks(self) -> Trail | None:
-        """What `KnownStates` may learn: nothing after a failure or a doubt, even in an epilogue."""
+        """The states to add to `KnownStates`, or None if the run failed or left a doubt.
+
+        A failure or doubt after the run's end, when the clock jumps ahead, counts too.
+        """
         is_unmet = self.goals.suspected or self.goals.unjudged or self.failing_when_calm
         if self.lookout is None or self.end not in PASSING or is_unmet or self.starved:
             return None
@@ -277,8 +292,11 @@ class Execution:
         return not (self.holds or self.released or self.refused or self.start_up.early)
 
     def idle_state(self) -> IdleState | None:
-        """Return the state in which a delay could end, unless another is in progress too."""
-        # A long run that knows of no endless timer is probably about to find one, and be repeated.
+        """Return a summary of the state in which a delay is ending, to compare with other runs.
+
+        Return None if another delay is in progress, or if the state cannot be compared.
+        """
+        # A long run with no known endless timer will probably find such a timer and be repeated.
         is_provisional = not self.plan.habits.endless and self.routine.whole.steps > QUIET.steps
         return None if self.holds or is_provisional else self.repeats.states.read()
 
@@ -324,11 +342,14 @@ class Execution:
         return None
 
     def offer_landings(self, natural: Event) -> list[Event]:
-        """Offer to end a delay before the natural event. Return the inputs that may overlap it."""
+        """Offer to end each delay just before the event `natural`.
+
+        Return the delayed inputs that may also arrive while that event is being handled.
+        """
         met = []
         for hold in self.holds:
             for held in landings(hold, natural, self.schedule):
-                if hold.has_been_passed:  # or else nothing has been delayed
+                if hold.has_been_passed:  # otherwise the delay has had no effect yet
                     self.alternatives.offer(Take(self.point, held.key), cost=FREE)
                 if may_overlap(held, natural):
                     met.append(held)
@@ -354,7 +375,10 @@ class Execution:
         return True
 
     def repeats_shorter_outage(self) -> bool:
-        """Return whether the last deviation is an outage whose shortest form has come this far."""
+        """Return whether the last deviation is a crash or partition that began at this instant.
+
+        It counts only with a length above 0, since the run with length 0 has taken these steps too.
+        """
         outages = (hold for hold in self.holds if hold.source == ENVIRONMENT and self.is_last(hold))
         return any(hold.began == self.schedule.now < hold.end for hold in outages)
 
@@ -428,8 +452,9 @@ class Execution:
         if event.key.action == DELIVER_TOGETHER and natural is not None and not move.kinds:
             self.log.note(natural)  # which is the first of the merged writes
         self.holds = [hold for hold in self.holds if not hold.covers(event)]
-        # One cut is enough for a takeover: a client is back before its server has noticed the loss.
-        # That is free only in an idle network, since after every cut it nearly triples a level.
+        # Let one end notice a disconnect late at no extra cost, so that a client can be back before
+        # its server has seen the loss. Do so only in an idle network: after every disconnect, it
+        # would nearly triple the number of runs.
         is_idle = not self.holds and (natural is None or natural.rank is Rank.TIME)
         if event.key.action == "disconnect" and is_idle and self.alternatives.limit:  # 0 in a hunt
             self.free_notices = {e.key for e in self.schedule.events if e.key.action == "notice"}
@@ -459,7 +484,7 @@ class Execution:
         return next((event for event in self.schedule.events if event.key == key), None)
 
     def expiring_hold(self, event: Event | None) -> Hold | None:
-        """Return the delay that must end before this event, or because there is none."""
+        """Return the hold that must end before `event`, or the earliest hold if `event` is None."""
         hold = min(self.holds, key=lambda hold: hold.end, default=None)
         if hold is None or event is None or self.routine.is_at_bound():
             return hold
@@ -467,7 +492,7 @@ class Execution:
         return hold if is_over else None
 
     def wait_out(self, hold: Hold) -> bool:
-        """Let some of the time pass that a delay lasts beyond its last deadline, if any can."""
+        """Take a short wait towards the end of `hold`, and return whether time has passed."""
         left = hold.end - self.schedule.now
         if left < MARGIN or self.routine.is_at_bound():
             return False
@@ -490,14 +515,14 @@ class Execution:
         self.disturb()
 
     def disturb(self) -> None:
-        """Begin anew to wait for calm."""
+        """Restart the counts that decide when the run ends, after a deviation or an appointment."""
         self.routine = Routine(self.schedule, self.plan.habits, self.bound, self.appointment)
         self.goals.restart()
 
     # ---- appointments ----------------------------------------------------------------------------
 
     def look_ahead(self, end: End) -> None:
-        """Offer appointments, and note the limits that none can reach."""
+        """Offer appointments, and add the code limits that none can reach to `unreached`."""
         if end is not End.REST:
             limits = unreached_limits(self.routine, self.plan, self.schedule.now)
             self.unreached.update(limit.place for limit in limits)
@@ -506,7 +531,10 @@ class Execution:
                 self.alternatives.offer(move, cost=FREE)
 
     def keep(self, appointment: Appointment) -> End | None:
-        """Go there. The whole way is one point, so later moves mean the same without its jumps."""
+        """Run until the time of `appointment`, skipping idle rounds if `may_jump`.
+
+        The whole way counts as one point, so later moves keep their numbers with or without jumps.
+        """
         schedule = self.schedule
         point = self.point
         start = len(self.run.taken)
@@ -531,14 +559,15 @@ class Execution:
                 self.refused.add(event.key)
             self.renew_moves()
         self.point = point._replace(history=checksum(point.history, appointment.first))
-        schedule.lister.counter = count(SERIALS_PER_POINT * (point.number + 1))  # keys have those
+        # Event keys contain serials, so these must not depend on the jumps either.
+        schedule.lister.counter = count(SERIALS_PER_POINT * (point.number + 1))
         self.appointment = appointment
         self.agenda.has_come_far = len(self.run.taken) - start > QUIET.steps
         self.disturb()
         return None
 
     def abandon(self) -> None:
-        """Count this as no execution, since it has not reached its appointment in good order."""
+        """Discard this run's results, since it has not reached its appointment without trouble."""
         self.end = End.IMPOSSIBLE
         self.unreached = {*self.plan.appointments[-1].places}
         self.run.failures = []

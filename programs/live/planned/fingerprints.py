@@ -1,19 +1,19 @@
-"""Tell whether two idle states of live runs have the same future.
+"""Compute digests of the states of running programs, so that a search can recognize a known state.
 
-A *fingerprint* is a digest of all that decides how a run goes on. It has the frozen form of each
-node, as a search of states compares it: its tasks, own globals, disk and random draws. It also has
-the network, the order in which its events have waited, and the responses that `leads_to` awaits. If
-any of that cannot be read, there is no fingerprint.
+Such a *fingerprint* covers all that decides how a run goes on. That is each node's tasks, globals,
+disk and random draws, frozen into a *form* (a sequence of records). It is also the network, the
+order of its waiting events, and the responses that `leads_to` awaits. If any part cannot be read,
+there is no fingerprint.
 
-The difficulty is time. On the common clock, a reading is a plain number, which a program may keep
-as a date, an integer or a text. A token that expires after 20 s thus looks the same in every round
-of a loop. So a state has two fingerprints:
+The difficulty is time. A program may keep a clock *reading* as a date, an integer or a text. A
+token that expires after 20 s thus looks the same in every round of a loop. So a state has two
+fingerprints:
 
-* The *timed* one includes the time. But each reading makes the later ones a microsecond greater, so
-  after a retry no state would equal any other. Hence all clocks, and all floats that look like
-  their readings, are set back by the same few microseconds. Their order and distances stay.
-* The *timeless* one has only the time until each deadline of asyncio. It stands for a state only
-  if no program reads its clock afterwards, which `clock_uses` shows.
+* The *timed* one includes the time. But each reading moves the clock by a microsecond (its
+  *drift*), so after a retry no state would equal any other. Hence all clocks, and all floats that
+  look like readings, are set back by the same few microseconds.
+* The *timeless* one has only the time until each deadline of asyncio. It is valid only if no
+  program reads its clock afterwards, which `clock_uses` shows.
 """
 
 from __future__ import annotations
@@ -57,15 +57,15 @@ from roamcheck.programs.runtime.time.timeline import EPOCH, MICROSECOND, SECOND,
 from roamcheck.programs.sealing import SealedGlobals, refuse_to_read
 from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
-# Their `_when` is the deadline of a timer, which the clock holds too.
+# The classes whose attribute `_when` only repeats a deadline that the clock holds too.
 DEADLINES = ("asyncio.events:TimerHandle", "asyncio.timeouts:Timeout")
-SHAPES: dict[Term, Shape] = {}  # of recent records
+SHAPES: dict[Term, Shape] = {}  # a cache of the shapes of recent records
 MAX_SHAPES = 10_000
-MAX_RECORD_BYTES = 2_000  # a larger one, such as a file's, is not kept
+MAX_RECORD_BYTES = 2_000  # a larger record, such as a file's, is not cached
 READERS: dict[type, Reader] = {
     Clock: Reader(Clock.compared_without_time, is_whole=True),
     Packet: Reader(lambda packet: (packet.digest,), is_whole=True, is_value=True),
-    Snapshot: Reader(refuse_to_read, is_whole=True),  # only its own process can tell which it is
+    Snapshot: Reader(refuse_to_read, is_whole=True),  # identifiable only in its own process
 }
 
 
@@ -73,11 +73,11 @@ class Fingerprint(NamedTuple):
     exact: str  # the timed one, with no clock set back
     timed: str
     timeless: str | None  # None if the time matters even without a reading
-    # The timeless one in two parts: the microseconds until each deadline, and all else.
+    # `timeless` in two parts: `waits` has the microseconds until each deadline, `pattern` the rest.
     waits: tuple[int, ...]
     pattern: str | None
     readers: tuple[str, ...]  # the programs that have read their clocks
-    assumptions: tuple[tuple[str, str], ...]  # on which it relies, each with its node
+    assumptions: tuple[tuple[str, str], ...]  # (node, text) of each assumption made
 
 
 class Reading(NamedTuple):
@@ -89,7 +89,7 @@ class Reading(NamedTuple):
 
 
 class Fingerprints:
-    """Takes those of one run."""
+    """Computes the fingerprints of the states of one run."""
 
     def __init__(self, schedule: Schedule) -> None:
         self.schedule = schedule
@@ -98,7 +98,7 @@ class Fingerprints:
         assert objects is not None
         self.references = with_readers(objects.classes.references)
         self.scan = objects.classes.guards.shared.scan  # of the code that programs can reach
-        self.size = 0  # the objects that the latest one has read
+        self.size = 0  # the number of objects read for the latest fingerprint
 
     def clocks(self) -> Iterator[Clock]:
         for name in self.names:
@@ -108,13 +108,16 @@ class Fingerprints:
     def clock_uses(self) -> list[object]:
         """Return a value that changes whenever a program may have learned the time."""
         uses: list[object] = [clock.readings.time_uses() for clock in self.clocks()]
-        # No clock notices if code asks a timer `when()` it is due.
+        # Code can also learn the time from a timer's `when()`, which no clock counts.
         if "when" in self.scan.attributes:
             uses.append(self.schedule.now)
         return uses
 
     def take(self, context: object) -> Fingerprint | None:
-        """`context` is whatever else the run's future depends on."""
+        """Return the fingerprint of the present state, or None if part of it cannot be read.
+
+        `context` is whatever else the run's future depends on.
+        """
         schedule = self.schedule
         clocks = {clock.name: clock for clock in self.clocks()}
         drifts = {name: clock.readings.drift // MICROSECOND for name, clock in clocks.items()}
@@ -123,7 +126,8 @@ class Fingerprints:
         shapes, exact, timeless = [], [], []
         timed: list[object] = []
         waits = [timer.due - schedule.now for timer in schedule.timers]
-        # The schedule has one timer for all with a site and deadline. A restart drops them all.
+        # `schedule.timers` merges timers with the same site and deadline, so add each clock's own
+        # list. Skip crashed nodes, since a restart drops their timers.
         for clock in (clock for name, clock in clocks.items() if schedule.run.node(name).up):
             waits += waits_of(clock)
         assumptions: list[tuple[str, str]] = []
@@ -134,7 +138,8 @@ class Fingerprints:
             if frozen.unreadable:
                 return None
             shape = shape_of(frozen.form)
-            # Another process may have numbered the namesakes of a local name otherwise.
+            # Local definitions that share a name are numbered, and other processes may differ
+            # there.
             if not self.references.local_names.isdisjoint(shape.numbered_names):
                 return None
             drift = drifts.get(name, 0)
@@ -162,7 +167,7 @@ class Fingerprints:
         )
 
     def parts(self, context: object) -> Iterator[tuple[str, object]]:
-        """Yield each node's object with its name, and then all else."""
+        """Yield (name, object) for each node, and then the rest of the state under the name ""."""
         schedule = self.schedule
         run = schedule.run
         surroundings = []
@@ -194,14 +199,17 @@ class Shape:
         self.numbered_names: set[str] = set()
 
     def timeless(self) -> list[bytes | None]:
-        """Only a pending timer's deadline matters, and `waits_of` has that."""
+        """Return the bits of the readings, with None for each deadline, which `waits_of` covers."""
         return [None if each.is_deadline else each.bits for each in self.readings]
 
     def blanked(self, terms: Sequence[Term]) -> tuple[Term, ...]:
         return tuple([self.term(each) if type(each) is tuple and each else each for each in terms])
 
     def term(self, term: Term) -> Term:
-        """`term` may also be a plain tuple of terms. Only real floats have bytes after the tag."""
+        """Return `term` with the floats that look like clock readings moved to `readings`.
+
+        `term` may also be a plain tuple of terms. Only real floats have bytes after the FLOAT tag.
+        """
         if len(term) == 2 and type(name := term[1]) is not tuple:
             if term[0] == FLOAT and type(name) is bytes and len(name) == DOUBLE.size:
                 return self.number(term)
@@ -232,7 +240,7 @@ class Shape:
 
 
 def shape_of(form: Form) -> Shape:
-    """Most records recur from state to state, so each is taken apart only once."""
+    """Return the `Shape` of a form. Most records recur, so their shapes are cached."""
     if len(SHAPES) > MAX_SHAPES:
         SHAPES.clear()
     whole = Shape()
@@ -277,7 +285,7 @@ def frozen_node(node: Any, references: References) -> Frozen:
     if not is_program(node) or type(node._loop.globals) is not SealedGlobals:
         return freeze(node, references, lenient=True)
     readable = with_engines_read(node, references.globals)
-    versions = node._loop.globals  # which that has renewed
+    versions = node._loop.globals  # read after the call above, which replaces them
     node._loop.globals = readable or versions
     try:
         return freeze(node, references, lenient=True)
@@ -286,9 +294,10 @@ def frozen_node(node: Any, references: References) -> Frozen:
 
 
 def with_engines_read(program: Any, shared: OwnGlobals) -> dict[str, object] | None:
-    """Return a program's globals, with each engine in place of the changes that lie within it.
+    """Return a program's globals, with each SQLAlchemy engine replaced by a readable summary.
 
-    Return None if the program has changed any other object of a sealed package.
+    Return None if the program has changed any other object of a *sealed* package, which is one that
+    the checker does not look inside.
     """
     assert shared.references is not None
     scan = shared.scan
@@ -311,9 +320,9 @@ def with_engines_read(program: Any, shared: OwnGlobals) -> dict[str, object] | N
 
 
 def with_readers(references: References) -> References:
-    """Return references that name all things alike, but read more of them.
+    """Return a copy of `references` that can also freeze the classes known to `reader_of`.
 
-    The guarded model cannot have these readers, since stored traces hold digests of its states.
+    The model of `check` cannot use these readers, which would change the digests in stored traces.
     """
     extended = copy(references)
     extended.layout_of = partial(layout_of, references.layout_of)

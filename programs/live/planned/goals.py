@@ -1,7 +1,8 @@
-"""Judge the liveness properties of an execution that does not come to rest.
+"""Judge the liveness properties of a run with planned delays and faults that never ends by itself.
 
-One that has been true for the latter half of the steps since the last deviation has settled. Any
-other gets the long calm phase of a random run, and is *suspected* if that does not help either.
+A property passes if it was true for the latter half of the steps since the last delay or fault
+(*deviation*). Otherwise the run gets a long, fault-free extension (`CalmPhase`). A property that is
+still unmet then is *suspected* to fail.
 """
 
 from __future__ import annotations
@@ -19,10 +20,10 @@ class Goals:
         self.schedule = schedule
         self.properties = properties
         self.start = 0  # the length of the run after its latest deviation
-        # By property, the lengths of the run during the latest stretch in which it was unmet.
+        # For each property, the latest range of steps during which it was unmet.
         self.unmet: dict[str, range] = {}
         self.suspected: dict[str, Calm] = {}
-        self.unjudged: list[str] = []  # unmet at the end, which came too soon to suspect them
+        self.unjudged: list[str] = []  # unmet at the end of a run too short to judge them
 
     def restart(self) -> None:
         self.start = len(self.schedule.run.taken)
@@ -45,7 +46,7 @@ class Goals:
         return self.unmet_since((self.start + len(self.schedule.run.taken)) // 2)
 
     def suspect_at_end(self, name: str) -> None:
-        """Suspect what would fail if the run came to rest here. Its lead gets the whole run."""
+        """Record the property `name` as suspected, because it fails if the run ends here."""
         length = len(self.schedule.run.taken)
         self.unmet[name] = range(length, length + 1)
         self.suspected[name] = Calm(steps=0, seconds=0, awaited_seconds=0)

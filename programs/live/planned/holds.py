@@ -1,8 +1,9 @@
-"""A delay in progress, and the lengths that are worth trying for it.
+"""Track a delay that the search has injected into a run, and choose the next length to try.
 
-Two delays differ if a timer fires in one and not in the other. Which timers there will be is
-unknown in advance, so each execution with a delay proposes the next longer one. `lengths.py` adds
-those between two deadlines.
+A `Hold` keeps back the events of one *source*, such as one direction of a connection. Two lengths
+differ if a timer fires during one and not during the other. The timers are not known in advance, so
+each run with a delay proposes the next longer delay. `lengths.py` adds lengths between two timers'
+deadlines.
 """
 
 from __future__ import annotations
@@ -19,11 +20,11 @@ from roamcheck.programs.live.timers import Site
 
 from .plans import DELAY_LIMITS, LONGEST_DELAY, Delay, Habits, Take
 
-GROWTH = 4  # of a delay that only outlasts more rounds of the same timers
-# A delay ends in each of the MANY_ROUNDS of what may be a retry loop, whose every round can differ.
-# It grows sooner with a beat: after as many rounds as a detector of failures may count.
+GROWTH = 4  # the factor by which a delay grows once it only spans more rounds of the same timers
+# Any round of a retry loop may differ, so a delay is tried to each of its first MANY_ROUNDS rounds.
+# A heartbeat gets only this many rounds, as many as a failure detector may count.
 BEAT_ROUNDS = 4
-NO_TIMER: tuple[str, Site] = ("", ())  # a deadline that is a tick, or a bound of the latency
+NO_TIMER: tuple[str, Site] = ("", ())  # the key for a deadline set by `tick` or `latency`
 
 
 @dataclass
@@ -34,9 +35,10 @@ class Hold:
     serial: int | None = None  # of the one message that is held, if others may overtake it
     stalled: str | None = None  # the node whose timers are held
     queued: frozenset[int] = frozenset()  # the serials of what the source had when this began
-    has_been_passed: bool = False  # by any step but the passing of time
+    has_been_passed: bool = False  # whether any step other than a wait was taken meanwhile
     rounds: Counter[tuple[str, Site]] = field(default_factory=Counter)  # by node and site
-    outlasted: set[tuple[str, Site]] = field(default_factory=set)  # those that have had enough
+    # Timers that have had enough rounds. A delay now grows by GROWTH instead of round by round.
+    outlasted: set[tuple[str, Site]] = field(default_factory=set)
 
     @classmethod
     def of(cls, move: Delay, event: Event, schedule: Schedule) -> Hold:
@@ -57,7 +59,7 @@ class Hold:
         return event.source == self.source and self.serial in (None, event.serial)
 
     def held(self, schedule: Schedule) -> Hashable:
-        """Return all that decides, besides the state, in which ways this hold can end later on."""
+        """Return a comparable summary of what is held. With the state, it decides how holds end."""
         events = [event for event in schedule.events if self.covers(event)]
         ranks = [rank for rank, event in enumerate(schedule.events) if event in events]
         newer = [
@@ -68,21 +70,23 @@ class Hold:
         return self.source, is_whole, self.has_been_passed, (*ranks,), (*newer,), (*followers,)
 
     def note_time(self, schedule: Schedule, habits: Habits) -> None:
-        """Record the deadlines that the time has just reached."""
+        """Count a round for each timer that has just come due, and update `outlasted`."""
         due = {(timer.node, timer.site) for timer in schedule.timers if timer.due == schedule.now}
         self.rounds.update(due)
         for node, site in due:
             is_beat = site in habits.beats and schedule.now > habits.last_news
             if self.rounds[node, site] >= (BEAT_ROUNDS if is_beat else MANY_ROUNDS):
                 self.outlasted.add((node, site))
-        # The bounds of a latency recur for as long as messages do. A tick is the user's own choice.
+        # Each message brings new `latency` deadlines, so skip ahead. Keep each of the user's ticks.
         if not due and schedule.executor.layout.net.latency is not None:
             self.outlasted.add(NO_TIMER)
 
     def longer(self, schedule: Schedule) -> tuple[int | None, int | None]:
-        """Return the next length that a timer suggests, and the next that a clock could notice.
+        """Return two candidates for the delay's next length. Both are None if no time can pass.
 
-        The latter lies before any timer that has yet to fire. Both are None if no time can pass.
+        The first reaches the next timer, or goes further if that timer is in `outlasted`. The
+        second matters only if a program reads its clock. It ends before any timer that is not in
+        `outlasted`.
         """
         time = next((event for event in schedule.events if event.rank is Rank.TIME), None)
         if not schedule.may_take(time or schedule.short_wait(MARGIN)):

@@ -1,8 +1,9 @@
-"""An execution that decides on its deviations as it goes, for a hunt.
+"""Run asyncio programs with delays and faults that are chosen during the run, for random testing.
 
-A plan numbers its points from the start, so to drop one deviation would displace all later ones.
-Here each has a *cue* instead, such as "the third time that a message from a to b is next". Most
-cues keep their meaning when another deviation is dropped, which lets a failure be shrunk.
+A planned run places each such *deviation* by its number of steps from the start. Dropping one would
+displace all later ones. Here each deviation has a *cue* instead, such as "the third time that a
+message from a to b is next". Most cues keep their meaning when another deviation is dropped, so a
+failing run can be shrunk.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ STEPS_PER_NODE = 250  # in a large network, the start alone would reach the usua
 
 
 class Cue(NamedTuple):
-    source: Source  # of the natural event; empty at the start and at rest
+    source: Source  # the source of the next event; empty at the start and if no event is left
     visit: int
     position: int | None = None  # of a choice in the step's script
 
@@ -40,24 +41,27 @@ Decisions = Mapping[Cue, Take | Delay | int]  # a number is the option of a choi
 
 
 class Prompter:
-    """Repeats the decisions of an earlier execution. Without any, that gives the natural run."""
+    """Tells a run which deviations to take, from recorded `decisions`. With none, it takes none."""
 
     def __init__(self, decisions: Decisions, last_point: int = 0) -> None:
         self.decisions = decisions
-        self.last_point = last_point  # until then, calm does not end the execution
+        self.last_point = last_point  # before this point, the run goes on even if it only repeats
 
     def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
         move = self.decisions.get(execution.cue)
         return None if move is None or isinstance(move, int) else move
 
     def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
-        """A choice without a `kind` only says how a fault turns out."""
+        """Return the index of the option to take at `cue`, out of `count`.
+
+        `kind` is None if the choice is only a detail of a fault.
+        """
         option = self.decisions.get(cue)
         return option % count if isinstance(option, int) else 0
 
 
 class OutOfSteps(Exception):
-    """Ends the calm phase of an execution that has reached `max_steps`."""
+    """Ends the final, fault-free phase of a run that has reached `max_steps`."""
 
 
 class ImprovisedExecution(Execution):
@@ -67,12 +71,13 @@ class ImprovisedExecution(Execution):
         self.prompter = prompter
         self.max_steps = max_steps
         self.decisions: dict[Cue, Take | Delay | int] = {}
-        self.fault_points: list[int] = []  # since the last move, those that allow a fault
+        self.fault_points: list[int] = []  # the points since the last move that allow a fault
         self.cue = Cue((), 0)
         self.visits = Counter[Source]()
         self.choice_counts = Counter[DeviationKind | None]()
         self.taking: Take | None = Take(START, key=None)  # None while steps are only probed
-        self.chosen: list[DeviationKind] = []  # in that step
+        # The deviations that choices in the present step made.
+        self.chosen: list[DeviationKind] = []
         self.scripts = live.executor.ordered_scripts
         steps = max_steps or max(EXECUTION.steps, STEPS_PER_NODE * len(live.executor.names))
         self.bound = replace(EXECUTION, steps=steps, last_step=steps)
@@ -156,7 +161,7 @@ class ImprovisedExecution(Execution):
     def take_and_vary(
         self, event: Event, move: Take, possible: Sequence[Event], met: Sequence[Event]
     ) -> bool:
-        """Nothing branches from this execution, so no other outcome is offered."""
+        """Take an event, and return whether it was enabled. No other runs are proposed."""
         step = len(self.run.taken) + 1
         self.taking = move
         is_taken = self.take(event) or self.run.is_cut_off
@@ -176,7 +181,7 @@ class ImprovisedExecution(Execution):
             kind = None
         self.choice_counts[kind] += 1
         cue = self.cue._replace(position=len(self.scripts.taken))
-        # Choices must stop at some point, or the execution would never become calm.
+        # Deviations must stop at some point, or the run would have no fault-free end to judge.
         if kind is not None and self.taking.point.number > self.prompter.last_point:
             return 0
         if option := self.prompter.option(cue, kind, len(choice.options)):

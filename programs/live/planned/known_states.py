@@ -1,16 +1,17 @@
-"""The idle states from which some execution has gone on without a failure.
+"""Remember the states of runs that have passed, so that later runs can stop in those states.
 
-Most deviations are forgotten within a few steps: a client reconnects, and all is as before. So an
-execution with no deviation left may *join* an earlier one, and end where it reaches a state that
-the other has *marked*. A mark has the *future* of its state: what happened from there to the end.
+Most injected delays and faults (*deviations*) are forgotten within a few steps: a client
+reconnects, and all is as before. So a run with no deviation left may *join* an earlier run, by
+ending in an idle state that the earlier run has *marked*. The mark holds the state's *future*: what
+happened from there to the end.
 
-To join must not change what an execution finds or proposes. So `Mark.covers` demands that the
-earlier execution went at least as far as the later one would, and that nothing lies ahead on which
-the later one's branches depend.
+Joining must not change what a run finds, or which further runs (*branches*) it proposes.
+`Mark.covers` tests that. It also demands that the earlier run went at least as far as the later run
+would.
 
-Workers know only some of the marks, and so may run further than necessary. An execution therefore
-only reads the table. Its `Trail` is added when the search accepts it, and is then cut back to where
-it would have ended with all marks. So neither the table nor any count depends on the workers.
+Parallel workers know only some of the marks, and may run further than necessary. So a run only
+reads the table. When the search accepts the run, its `Trail` is cut back to where it would have
+ended with all marks, and is then added. Thus no result depends on the workers.
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ from roamcheck.programs.live.timers import Site
 from .fingerprints import Fingerprint
 from .plans import End
 
-MAX_STATES = 100_000  # bounds the memory; the first ones are the most often met
+MAX_STATES = 100_000  # bounds the memory; the earliest states recur most often
 MAX_MARKS = 4  # of one state
 DRIFT = "two states count as equal if the clock of {} differs in them only by some microseconds"
 Assumption = tuple[str, str]  # a node, and a text for `Precision.assume`
 
 
 class Age(NamedTuple):
-    """How far a stretch has come. The older it is, the sooner it ends an execution."""
+    """The time, steps and timer rounds in a part of a run. The run ends once these are large."""
 
     time: int
     steps: int
@@ -48,12 +49,12 @@ class Age(NamedTuple):
 
 
 class Leg(NamedTuple):
-    """What happens between two states of an execution."""
+    """A summary of what happens between two states of a run."""
 
     steps: int = 0
     unmet_for: int = 0  # the steps after which all liveness properties stay met
     uses_time: bool = False  # whether a program may learn the time
-    notices_delay: bool = False  # whether it reads its clock so that a delay could matter
+    notices_delay: bool = False  # whether a clock is read, so that a delay's length may matter
     has_branches: bool = False
     fired: frozenset[tuple[str, Site]] = frozenset()
 
@@ -71,28 +72,29 @@ class Leg(NamedTuple):
 class Future(NamedTuple):
     leg: Leg
     end: End
-    is_whole: bool = False  # at rest or in a cycle, so that to go on would show nothing new
+    is_whole: bool = False  # whether the run ended by itself or in a cycle, so nothing is left
 
 
 class Visit(NamedTuple):
-    """An execution in an idle state."""
+    """One idle state of a run, with the counts that decide whether the run may end there."""
 
     fingerprint: Fingerprint
     steps: int
     quiet: Age
     whole: Age  # since the last deviation
-    disturbed_at: int  # the steps up to that
+    disturbed_at: int  # the run's length at the last deviation
     unmet_until: int  # the steps after which all liveness properties have been met
-    # The next length of its last delay depends on whether these timers fire, or a clock is read.
+    # The next length to try for the run's last delay depends on whether these timers fire, and
+    # (with `awaits_reading`) on whether a clock is read.
     awaited_timers: frozenset[tuple[str, Site]]
     awaits_reading: bool
 
     def age(self, end: End) -> Age:
-        """Return that of the stretch whose bound gives this end."""
+        """Return the age that causes this kind of end: `whole` for STEP_BOUND, else `quiet`."""
         return self.whole if end is End.STEP_BOUND else self.quiet
 
     def can_skip(self, leg: Leg) -> bool:
-        """Return whether the execution has the same branches without these further steps."""
+        """Return whether the run proposes the same branches if it skips the steps of `leg`."""
         if leg.has_branches or (self.awaits_reading and leg.notices_delay):
             return False
         return self.awaited_timers.isdisjoint(leg.fired)
@@ -100,8 +102,8 @@ class Visit(NamedTuple):
 
 class Mark(NamedTuple):
     future: Future
-    age: Age  # of the stretch that has ended its execution
-    exact: str | None  # that fingerprint, if the mark holds only at its own time
+    age: Age  # the marking run's age in this state, by `Visit.age`
+    exact: str | None  # the exact fingerprint, if the mark is valid only at its own time
 
     def covers(self, visit: Visit) -> bool:
         leg = self.future.leg
@@ -109,22 +111,22 @@ class Mark(NamedTuple):
             return False
         if self.future.is_whole:
             return True
-        # Otherwise `Goals` would continue the execution, to see whether a property settles.
+        # The liveness properties must be met early enough, or `Goals` would extend the run.
         unmet_until = visit.steps + leg.unmet_for if leg.unmet_for else visit.unmet_until
         is_settled = unmet_until <= (visit.disturbed_at + visit.steps + leg.steps) // 2
         return is_settled and self.age.is_within(visit.age(self.future.end))
 
 
-Entry = tuple[str, Mark]  # with its fingerprint
+Entry = tuple[str, Mark]  # a fingerprint (the digest of a state) and its mark
 
 
 class Trail(NamedTuple):
-    """The idle states of an execution that has passed. It means the same in every process."""
+    """The idle states of a run without failures, in a form that can be sent between processes."""
 
     visits: Sequence[Visit]
     legs: Sequence[Leg]  # from each visit to the next
     future: Future  # of the last visit
-    is_cycle: bool = False  # whether it has ended because that state had occurred before
+    is_cycle: bool = False  # whether the run ended because its last state had occurred before
 
 
 class Join(NamedTuple):
@@ -136,11 +138,11 @@ class Join(NamedTuple):
 
 
 class KnownStates:
-    """Serves one build of the model."""
+    """The table of marks, by the digest of the state. It is valid for one build of the model."""
 
     def __init__(self) -> None:
         self.marks: dict[str, list[Mark]] = {}  # by fingerprint
-        self.entries: list[Entry] = []  # the same in order, from which a worker catches up
+        self.entries: list[Entry] = []  # the marks in order of arrival, for workers to catch up
 
     def extend(self, entries: Iterable[Entry]) -> None:
         for key, mark in entries:
@@ -154,7 +156,10 @@ class KnownStates:
         return next((mark for mark in marks if mark.covers(visit)), None)
 
     def add(self, trail: Trail) -> Join | None:
-        """Mark the states of an accepted execution. Return where it is cut short, if it is."""
+        """Mark the states of an accepted run.
+
+        Return a `Join` if the run has reached a marked state or a cycle, and otherwise None.
+        """
         visits = trail.visits
         found = ((count, mark) for count, visit in enumerate(visits) if (mark := self.find(visit)))
         count, mark = next(found, (len(visits) - 1, None))
@@ -177,7 +182,7 @@ class KnownStates:
             return
         fingerprint = visit.fingerprint
         age = visit.age(future.end)
-        # Beyond the end of any other future, a slow timer might still read a clock.
+        # Ignore the time only for a whole future. Otherwise a slow timer might yet read a clock.
         if fingerprint.timeless is not None and future.is_whole and not future.leg.uses_time:
             key, mark = fingerprint.timeless, Mark(future, age, exact=None)
         else:

@@ -1,9 +1,10 @@
-"""Where a delay ends within its last instant. All of these are forms of the same one deviation.
+"""List the exact places at which a delayed input may arrive, among the events of one instant.
 
-By itself, a delay ends when all else is idle. But a late write may do harm only between a read and
-a write that follow each other at once, and a late reply only while its timeout is being handled. So
-what is held may also *land* earlier: before each *rival*, which is another input of its receiver,
-and in an overlap with that, in either order. What has queued up behind it may join it too.
+By default, an injected delay (a `Hold`) ends when nothing else is left to do. But a late write may
+do harm only between a read and the write that follows it, and a late reply only while its timeout
+is being handled. So the delayed input may also *land* before each *rival*, which is another input
+of its receiver. It may also overlap a rival, in either order, or arrive with what has queued up
+behind it. The search counts all these forms as the same single delay.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ INPUTS = (Rank.JOB, Rank.MESSAGE, Rank.TIMER)
 
 
 def landings(hold: Hold, natural: Event, schedule: Schedule) -> Iterator[Event]:
-    """Yield the events of a hold that may come just before the natural one."""
+    """Yield the held events that may arrive just before `natural`, the event that is next."""
     if schedule.now < hold.end or natural.rank not in INPUTS:
         return
     for held in filter(hold.covers, schedule.events):
@@ -41,10 +42,11 @@ def is_rival(natural: Event, held: Event, hold: Hold, schedule: Schedule) -> boo
 
 
 def may_overlap(late: Event, rival: Event) -> bool:
-    """Return whether a delay pays for the overlap of these two inputs of one node.
+    """Return whether a delayed input may overlap `rival` without counting as a second deviation.
 
-    It does if each brings data or a job's result, and for a timer with anything but a dial. To
-    open or close a connection beside another input would multiply the executions for little gain.
+    It may if both bring data or a job's result, or if `rival` is a timer and `late` is no attempt
+    to connect. Overlaps with opening or closing connections would multiply the runs for little
+    gain.
     """
     if late.node != rival.node or late.rank is Rank.TIMER:
         return False
@@ -60,7 +62,7 @@ def has_content(event: Event) -> bool:
 
 
 def followers(hold: Hold, late: Event, schedule: Schedule) -> list[Event]:
-    """Return the next input of a hold's source, if only the delay has made it wait."""
+    """Return the inputs that queued up behind `late` during the delay, and may overlap it."""
     events = (e for e in schedule.events if hold.covers(e) and e.serial not in hold.queued)
     return [event for event in events if not event.wait and may_overlap(late, event)]
 

@@ -1,17 +1,16 @@
-"""Choose the lengths of a delay that lie between two deadlines.
+"""Choose further lengths to try for an injected delay, between the deadlines of two timers.
 
-A late message may start a timer, such as that of a lease. A longer delay shifts that timer too, so
-each length is tried at which it falls just behind a timer that was running before.
+A late message may start a timer, such as a lease. A longer delay shifts that timer too. So each
+length is tried at which the new timer fires just after a timer that was already running.
 
-A token that expires by `time.monotonic()` has no timer, so no deadline shows when a delay begins to
-matter. Nor can its comparison be watched: it may be one of dates, or be made in C. So if a program
-reads its clock after a delay, the delay is also tried at the end of each *span* in which no new
-timer fires. That finds whatever goes wrong from some length on.
+A token that expires by `time.monotonic()` has no timer to show when a delay begins to matter. Nor
+can the comparison be watched: it may compare dates, or be made in C. So if a program reads its
+clock after a delay, the longest delay is tried in each *span* in which no new timer fires. That
+finds whatever goes wrong from some length on.
 
 A bug may also need a length in between, as when a server frees a lease after 3 s and its holder
 uses it for 5 s. Such a window usually begins where the programs change their *reaction*: what they
-send and await before time passes again. So a span whose ends have different reactions is
-bisected, which closes in on that length from both sides.
+send and await before time passes again. So a span is bisected if its ends have different reactions.
 """
 
 from __future__ import annotations
@@ -31,16 +30,20 @@ from roamcheck.programs.segments import Segment
 from .plans import Plan, Span, Trial, checksum
 
 REACTION_STEPS = 20
-# Bisection ends when the two lengths are within this share of each other, or this time.
+# Bisection ends when two lengths differ by at most this fraction, or by at most LEAST_WIDTH.
 RESOLUTION = 0.02
 LEAST_WIDTH = MICROSECONDS // 100
-# If every length has another reaction, the time itself is being sent, in a form that is not known.
+# How often a bisection may go on in both halves. If every length has a different reaction, the
+# messages contain the time in a form that TIMESTAMPS misses.
 MAX_FORKS = 2
 TIMESTAMPS = re.compile(rb"\d+(?:[.:]\d+)+|\d{4,}|[\w+/-]{24,}")  # or tokens that contain one
 
 
 class Lengthening(NamedTuple):
-    """The next lengths for the last deviation of `plan`, which ends after `position` steps."""
+    """Candidates for the next length of the last delay in `plan`.
+
+    With its present length, that delay ended after `position` steps.
+    """
 
     plan: Plan
     position: int
@@ -60,7 +63,7 @@ class Reactions:
         assert isinstance(objects.classes.precision, Precision)
         self.precision = objects.classes.precision
         self.reading_count = self.precision.reading_count
-        self.last_reading = 0  # the number of the step
+        self.last_reading = 0  # the number of the last step that read a clock
         self.pending: list[Sequence[Event]] = [schedule.events]
         self.waits: set[int] = set()  # the positions from which time has passed
         self.set_at = dict.fromkeys(schedule.timers, 0)  # the first position that has each timer
@@ -114,7 +117,7 @@ class Reactions:
         return is_started and timer.site not in plan.habits.beats
 
     def awaited(self, lengthening: Lengthening) -> list[Timer]:
-        """In an idle state, return the pending timers that may add to `shifts` if they fire."""
+        """Return the pending timers that, if they fire, may give `shifts` more lengths to yield."""
         pending = [*self.schedule.timers]
         timers = [*self.fired, *pending]
         shifted = [timer for timer in timers if self.is_shifted(timer, lengthening)]
@@ -126,7 +129,11 @@ class Reactions:
         return lengthening.by_clock is not None and self.last_reading <= lengthening.position
 
     def bisections(self, plan: Plan, position: int) -> Iterator[Plan]:
-        """Yield the middle of each part of a plan's span in which the reaction changes."""
+        """Yield the plans that continue the bisection of the plan's span.
+
+        The plan's own length splits the span in two. A half whose ends have different reactions
+        gets a plan with its middle length.
+        """
         if (span := plan.span) is None:
             return
         own = self.trial(plan, position)
@@ -142,7 +149,7 @@ class Reactions:
 
 
 def timeless(event: Event, times: re.Pattern[bytes] = TIMESTAMPS) -> Hashable:
-    """Return what tells an event from others, without any time that its message contains."""
+    """Return a key that identifies an event, ignoring any timestamps in its message."""
     if not isinstance(event.message, Segment):
         return event.source
     return event.source, event.message.kind, times.sub(b"", event.message.data)

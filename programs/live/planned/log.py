@@ -1,4 +1,4 @@
-"""Record the deviations of an execution, with which its counterexample begins."""
+"""Record the delays and faults (*deviations*) of one run, to list them atop its counterexample."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class DeviationLog:
     def __init__(self, schedule: Schedule, at_start: Iterable[DeviationKind]) -> None:
         self.schedule = schedule
         self.entries = [Deviation(kind, step=0) for kind in at_start]
-        # By entry, the event that it has postponed and that is still to come, and since when.
+        # For each index in `entries`, the postponed event that is still to come, and since when.
         self.waiting: dict[int, tuple[Event, int]] = {}
 
     def add(self, kind: DeviationKind, length: int = 0, postponed: Event | None = None) -> None:
@@ -48,6 +48,6 @@ class DeviationLog:
                 postponed = postponed._replace(step=len(self.schedule.run.turns))
                 del self.waiting[index]
             elif taken.source == event.source and not self.is_pending(event):
-                del self.waiting[index]  # another has replaced it, as when a dial is cancelled
+                del self.waiting[index]  # another event has replaced it, as after a cancelled dial
             seconds = (self.schedule.now - since) / MICROSECONDS
             self.entries[index] = self.entries[index]._replace(seconds=seconds, postponed=postponed)

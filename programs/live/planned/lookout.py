@@ -1,7 +1,8 @@
-"""Look up the idle states of one execution, in `known_states.py` and among its own.
+"""End a run early when it reaches a state whose future is known.
 
-A state that comes again, with no use of the time in between, will do so for ever. That proves what
-calm only suggests: nothing else lies ahead.
+Each idle state (a *visit*) is looked up among the states of earlier runs, in `known_states.py`. It
+is also compared with this run's own earlier states. If a state recurs and no program has used the
+time in between, it will recur for ever, so nothing new lies ahead.
 """
 
 from __future__ import annotations
@@ -21,14 +22,15 @@ from .lengths import Lengthening, Reactions
 from .plans import End
 from .routine import Routine
 
-# A fingerprint costs about a step for each LEAST_SIZE objects, and executions that join do so soon.
-# So each may read BUDGET objects in all: 24 small states, or fewer large ones.
+# To fingerprint LEAST_SIZE objects costs about as much as one step, and a run that meets a known
+# state usually does so early. So a run may read BUDGET objects: 24 small states, or fewer large
+# ones.
 LEAST_SIZE = 500
 BUDGET = 24 * LEAST_SIZE
 
 
 class Position(NamedTuple):
-    """The counts of an execution in some state. Those of two states give the leg between them."""
+    """A run's counters in one state. The difference between two positions gives a `Leg`."""
 
     steps: int
     clock_uses: object
@@ -52,7 +54,7 @@ class Lookout:
         self.visits: list[Visit] = []
         self.positions: list[Position] = []  # of the visits
         self.legs: list[Leg] = []
-        self.fit: set[int] = set()  # the visits within a cycle in which the execution may end
+        self.fit: set[int] = set()  # indices of visits in a cycle that pass as final states
         self.future: Future | None = None  # of the last visit, once that is known
         self.is_cycle = False
 
@@ -148,9 +150,10 @@ class Lookout:
         return None
 
     def suspect(self, first: Visit) -> bool:
-        """Give a lead for each `eventually_always` that is unmet in the cycle from that visit on.
+        """Mark each `eventually_always` property that is unmet in the cycle as suspected to fail.
 
-        A response that `leads_to` awaits may come in each round, so `Goals` has to judge those.
+        Return whether any property is suspected. The cycle begins at `first`. A `leads_to` may get
+        its response in each round, so it is left to `Goals`.
         """
         goals = self.goals
         last = self.visits[-1]
@@ -161,16 +164,21 @@ class Lookout:
         return bool(goals.suspected)
 
     def leads_to_calm(self, leg: Leg) -> bool:
-        """Return whether to go on in a cycle would only end the execution, with no new branch."""
+        """Return whether repeating the cycle `leg` would find nothing and propose no new run."""
         if leg.unmet_for or not self.visits[-1].can_skip(leg):
             return False
-        # Only the bound makes a timer endless, and the branches inherit that habit.
+        # Stop only if all timers are known to be endless. Only a run of full length can establish
+        # that, and later runs need to know.
         timers = {*leg.fired, *((t.node, t.site) for t in self.schedule.timers)}
         endless = self.habits.endless
         return all(site in endless for _, site in timers)
 
     def may_end_throughout(self, first: int) -> bool:
-        """Calm may come in any state of a cycle, so `when_quiescent` takes a round to judge."""
+        """Return whether the checks of final states pass in the cycle from visit `first` on.
+
+        The run could stop in any state of the cycle, so `when_quiescent` must pass for a whole
+        round.
+        """
         observer = self.run.observer
         if observer.suspects_at_rest(self.run.state):
             return False

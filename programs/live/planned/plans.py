@@ -1,8 +1,10 @@
-"""A *plan* names one execution, by the places where it leaves the natural schedule.
+"""Define the plans of `check --deviations`, each of which describes one run of asyncio programs.
 
-Its *level* is the number of its deviations, where an unlikely one counts as several. Plans hold no
-states and no indices of steps, so they are small, and outlive a rebuild of the model.
+In the *natural* run nothing is late or broken. A *deviation* is one departure from it, such as a
+delay or a crash. A *plan* lists the deviations of a run, as *moves*. Its *level* is their number,
+where an unlikely deviation counts as several.
 
+Plans hold no states and no indices of steps, so they are small, and outlive a rebuild of the model.
 All times are in microseconds.
 """
 
@@ -20,16 +22,16 @@ from roamcheck.programs.live.events import EventKey
 from roamcheck.programs.live.timers import Site
 from roamcheck.programs.timing import LONG_DELAYS
 
-# A delay counts as one more deviation for each of these that it exceeds.
+# A delay counts as one more deviation for each of these lengths that it exceeds.
 DELAY_LIMITS = tuple(seconds * MICROSECONDS for seconds in LONG_DELAYS)
 # A timer of 10 s is no long delay, even if readings of the clock have moved it a little.
 TOLERANCE = 1_000
-LONGEST_DELAY = 100_000 * MICROSECONDS  # of those that no timer suggests; more than a day
+LONGEST_DELAY = 100_000 * MICROSECONDS  # the longest delay tried without a timer; over a day
 Port = tuple[str, int]  # a node, and a port number
 
 
 def checksum(*values: object) -> int:
-    """Unlike `hash`, this is alike in all processes, so that any of them can follow a plan."""
+    """Return a checksum of the values that, unlike `hash`, is the same in every process."""
     return crc32(repr(values).encode())
 
 
@@ -37,14 +39,17 @@ class Point(NamedTuple):
     """A place in an execution where the schedule decides what comes next."""
 
     number: int
-    history: int | None = None  # the `checksum` of the steps so far; shows whether they repeat
+    history: int | None = None  # a `checksum` of the steps so far, to detect a run that differs
 
 
 START = Point(-1)
 
 
 class Take(NamedTuple):
-    """Take this event with these choices, whatever is next. At the `START` there is no event."""
+    """A move that takes the event `key` instead of the natural event, with the choices `script`.
+
+    At `START`, `key` is None and only the choices apply.
+    """
 
     point: Point
     key: EventKey | None
@@ -52,11 +57,14 @@ class Take(NamedTuple):
     script: Script = ()
     wait: int = 0  # the time that passes first, so that a timer comes due
     length: int = 0  # of a crash or partition
-    is_ending: bool = False  # if so, this only says how an earlier crash shows to a peer
+    is_ending: bool = False  # whether the move only picks how a peer sees an earlier crash
 
 
 class Delay(NamedTuple):
-    """Hold back the source of the next event for this long, and until all else is idle."""
+    """A move that delays the next event, and all that is queued behind it, for `length`.
+
+    The delay then lasts until nothing else is ready.
+    """
 
     point: Point
     length: int
@@ -64,13 +72,13 @@ class Delay(NamedTuple):
 
 
 class Appointment(NamedTuple):
-    """The rounds in which something is about to change; see `appointments.py`."""
+    """A time at which to try deviations, as when a slow timer fires; see `appointments.py`."""
 
     first: int  # the time from which there are deviations again
-    last: int  # before which no execution ends
-    moments: tuple[int, ...]  # each loop's rounds next to these are no repetitions
+    last: int  # no run ends before this time
+    moments: tuple[int, ...]  # a loop's rounds near these times count as new
     places: tuple[str, ...]  # of the timers and limits
-    known: frozenset[str]  # all changes that the proposing execution has seen to
+    known: frozenset[str]  # the timers and limits that the proposing run has dealt with
     longest_jump: int | None  # None until the search has chosen it
 
     def is_near(self, time: int, period: int) -> bool:
@@ -78,9 +86,9 @@ class Appointment(NamedTuple):
 
 
 class Prolong(NamedTuple):
-    """Go on although only endless loops are left, so that some level has each round.
+    """A move that continues a run in which only endless loops are left.
 
-    To go on to an `appointment` is no deviation.
+    So some level tries deviations in each round. With an `appointment`, the move costs nothing.
     """
 
     point: Point
@@ -91,15 +99,19 @@ Move = Take | Delay | Prolong
 
 
 class Habits(NamedTuple):
-    """What only the end of an execution shows, and the executions that branch from it inherit."""
+    """Facts about the programs that only a whole run reveals, such as which timers never stop.
+
+    The plans that a run proposes inherit its habits.
+    """
 
     endless: frozenset[Site] = frozenset()  # the timers that keep recurring
-    beats: frozenset[Site] = frozenset()  # those of them that fire, unlike a timeout that is met
+    beats: frozenset[Site] = frozenset()  # endless timers that fire and are not just cancelled
     last_news: int = -1  # the time of the last new message, if those come to an end
     leftovers: frozenset[str] = frozenset()  # the lines that set long timers which expire anyway
     is_busy: bool = False  # whether messages keep flowing, with no wait for a timer
-    late_ports: frozenset[Port] | None = None  # that open after their first dial; None if unknown
-    last_trend: int = -1  # by this time, each value that nears a limit has been seen to do so
+    # The ports that open only after a client first tries to connect, or None if not yet known.
+    late_ports: frozenset[Port] | None = None
+    last_trend: int = -1  # the time by which every value that nears a limit has been noticed
 
     @property
     def has_loops(self) -> bool:
@@ -114,7 +126,7 @@ class Trial(NamedTuple):
 
 
 class Span(NamedTuple):
-    """The nearest lengths that have been tried. There is a `longer` one during a bisection."""
+    """The tried lengths on either side of a delay's length. `longer` is set only in a bisection."""
 
     shorter: Trial
     longer: Trial | None = None
@@ -126,12 +138,12 @@ class Cycle(NamedTuple):
 
     began: int
     period: int
-    fixed: frozenset[int]  # those deadlines
-    until: int  # the first of them
+    fixed: frozenset[int]  # the deadlines that stay put while the rounds pass
+    until: int  # the earliest fixed deadline
 
 
 class Echo(NamedTuple):
-    """The plans of one `family` make the same deviation, each in another round of a cycle."""
+    """Marks a plan as one of a `family` that makes the same deviation in each round of a cycle."""
 
     family: int
     cycle: Cycle
@@ -141,11 +153,11 @@ class Echo(NamedTuple):
 
 
 class IdleState(NamedTuple):
-    """The fingerprints of a state between two steps."""
+    """The digests and deadlines by which a state between two steps is compared with others."""
 
     now: int
     exact: str
-    pattern: str | None  # without the time and the deadlines; None if the time matters anyway
+    pattern: str | None  # a digest without time and deadlines; None if the time always matters
     deadlines: tuple[int, ...]
     timers: tuple[tuple[int, int], ...]  # when each was set, and when it is due
 
@@ -154,7 +166,10 @@ class IdleState(NamedTuple):
         return self.pattern, *(deadline - self.now for deadline in self.deadlines)
 
     def rhythm(self, cycle: Cycle) -> Hashable | None:
-        """Return what stays the same from round to round. None if the state is beyond the cycle."""
+        """Return a key by which to compare this state with those in other rounds of `cycle`.
+
+        Return None if the state does not fit the cycle.
+        """
         # A new timer that happens to share a fixed deadline would not do so in another round.
         is_new = any(since > cycle.began and due in cycle.fixed for since, due in self.timers)
         if self.pattern is None or self.now >= cycle.until or is_new:
@@ -166,7 +181,10 @@ class IdleState(NamedTuple):
 
 
 class Fork(NamedTuple):
-    """Where a plan leaves the one that proposed it, as by going on with a delay that ends there."""
+    """The state at which a plan's run first differs from the run that proposed the plan.
+
+    For example, a longer delay goes on in the state where the shorter delay ended.
+    """
 
     state: IdleState
     held: Hashable  # what the delay holds back there, or else the plan's moves
@@ -175,7 +193,7 @@ class Fork(NamedTuple):
 
 class Plan(NamedTuple):
     moves: tuple[Move, ...] = ()
-    cost: int = 0  # without what long delays add
+    cost: int = 0  # the level, without the extra cost of long delays
     habits: Habits = Habits()
     span: Span | None = None  # around the length of the last deviation
     fork: Fork | None = None
@@ -183,12 +201,12 @@ class Plan(NamedTuple):
 
     @property
     def last(self) -> Move:
-        """The last deviation. Only the ways in which a crash shows may follow it."""
+        """The last deviation, ignoring later moves that only pick how a peer sees a crash."""
         return next(m for m in reversed(self.moves) if not (isinstance(m, Take) and m.is_ending))
 
     @property
     def length(self) -> int:
-        """That of the last deviation."""
+        """The length of the last delay, crash or partition."""
         assert not isinstance(self.last, Prolong)
         return self.last.length
 
@@ -221,7 +239,7 @@ class Plan(NamedTuple):
         return self.cost + excess
 
     def extended(self, *moves: Move, cost: int) -> Plan:
-        """Return the plan with more moves. One at the point of the last move replaces that."""
+        """Return the plan with `moves` added. They replace old moves from their first point on."""
         kept = [move for move in self.moves if move.point.number < moves[0].point.number]
         return Plan((*kept, *moves), self.cost + cost, self.habits, echo=self.echo)
 
@@ -230,12 +248,12 @@ class End(StrEnum):
     """How the execution of a plan ends."""
 
     REST = "rest"
-    CALM = "calm"  # its calm phase has reached the QUIET bound of `ending.py`
+    CALM = "calm"  # only endless loops have run, up to the QUIET bound of `ending.py`
     STEP_BOUND = "step bound"
     FAILURE = "failure"
-    EXCEPTION = "exception"  # when `no_exception` has its trace already
+    EXCEPTION = "exception"  # a step raised, but `no_exception` already has a trace
     CUT_OFF = "cut off"  # by a bound of the model
-    UNSETTLED = "unsettled"  # a liveness property
+    UNSETTLED = "unsettled"  # a liveness property stayed unmet
     LOST = "lost"  # the steps before a deviation did not repeat
     IMPOSSIBLE = "impossible"  # the model does not allow the last deviation, so this is no run
 

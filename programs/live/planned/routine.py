@@ -1,11 +1,13 @@
-"""Apply the rule of `ending.py` to a planned execution: tell which of its timers are awaited.
+"""Decide when to stop a run with planned delays and faults, by watching which timers only repeat.
 
-A timer counts as *endless* if it still recurs when an execution reaches its bound. The executions
-that branch from that one then end early, once nothing but endless timers has fired for a long
-stretch, and each has had its rounds. The same goes for endless traffic.
+`programs/live/ending.py` sets the *bound* on a run's length. A timer counts as *endless* if it
+still recurs when a run reaches that bound. This is stored in `Habits`, which later runs inherit.
+Those runs end early, once only endless timers have fired for a long time, each of them repeatedly.
+Endless streams of messages are treated alike.
 
-Any other timer is awaited, unless it is a *leftover*: a library's long timer that has expired in
-the first execution too, as aiohttp's five minutes for a request do on every WebSocket.
+A run waits for any other timer, except a *leftover*: a library's long timer that expired in the
+first run too. An example is aiohttp's five-minute request timeout, which expires on every
+WebSocket.
 
 Times are in microseconds, and the passing of time counts as no step.
 """
@@ -41,28 +43,33 @@ class Routine:
         bound: Bound,
         appointment: Appointment | None = None,
     ) -> None:
-        """After an `appointment`, far timers and deadlines are left to the epilogue."""
+        """Begin to watch now. Pass `appointment` if the run has just gone ahead to one.
+
+        The run then does not wait for distant timers, which later jumps of the clock will reach.
+        """
         self.appointment = appointment
         self.bound = bound
         self.schedule = schedule
         self.habits = habits
         self.whole = Stretch(schedule.now)
-        self.quiet = Stretch(schedule.now)  # since any other timer has fired
+        self.quiet = Stretch(schedule.now)  # since a timer that is not endless last fired
         self.last_round: dict[tuple[str, Site], int] = {}
         self.fired: Counter[Site] = Counter()
         self.traffic = Traffic(schedule, heeds_numbers=appointment is None)
-        self.longest_round: Counter[Site] = Counter()  # the duration of a timer that has ended
+        self.longest_round: Counter[Site] = Counter()  # the longest ended timer of each site
         self.leftovers: set[str] = set()
-        self.sending: set[tuple[str, Site]] = set()  # a library's beats that have sent anything
-        self.last_serial = 0  # of the messages and jobs so far
-        self.is_repeating = False  # whether only timers that have had their rounds are at work
+        self.sending: set[tuple[str, Site]] = set()  # libraries' periodic timers that have sent
+        self.last_serial = 0  # the highest serial of any message or job so far
+        self.is_repeating = False  # whether the present round only repeats earlier rounds
         self.approaches = Approaches(self.whole)
-        self.calm_time: int | None = None  # when it would have ended, but for a count
-        self.awaited_until = appointment.last if appointment else -1  # even beyond the bound
+        # When the run would have ended, had it not waited for a count to reach its limit.
+        self.calm_time: int | None = None
+        # The run goes on until this time, even if it is long enough by then.
+        self.awaited_until = appointment.last if appointment else -1
 
     @property
     def longest_beat(self) -> int:
-        """The period of the slowest loop, among those of ordinary length."""
+        """The period of the slowest endless loop, ignoring periods above `DELAY_LIMITS[-1]`."""
         periods = (self.longest_round[site] for site in self.habits.beats)
         return max((period for period in periods if period <= DELAY_LIMITS[-1]), default=0)
 
@@ -81,7 +88,7 @@ class Routine:
             self.note_traffic()
             self.note_senders()
             self.is_repeating |= self.habits.is_busy and self.schedule.is_congested
-        self.is_repeating |= self.calm_time is not None  # appointments see to those rounds
+        self.is_repeating |= self.calm_time is not None  # the run is past its usual end
         for timer in self.schedule.timers.ended:
             key = timer.node, timer.site
             self.longest_round[timer.site] = max(self.longest_round[timer.site], timer.duration)
@@ -99,7 +106,10 @@ class Routine:
                 self.quiet.rounds[key] += 1
 
     def note_traffic(self) -> None:
-        """A loop may send only in every fifth round. Such rounds count by themselves."""
+        """Clear `is_repeating` if a pending message has been seen at most ROUNDS times.
+
+        A loop may send only in every fifth round, so messages are counted apart from timers.
+        """
         self.is_repeating &= all(times > ROUNDS for times in self.traffic.note())
 
     def note_senders(self) -> None:
@@ -109,21 +119,21 @@ class Routine:
         if latest > self.last_serial:
             self.last_serial = latest
             fired = [timer for timer in schedule.timers.ended if timer.due <= schedule.now]
-            # Any other timer that fires in the same step is the likelier cause.
+            # Credit a library's periodic timer with the new message only if no other timer fired.
             if all(timer.site in self.habits.beats and not timer.is_users for timer in fired):
                 self.sending.update((timer.node, timer.site) for timer in fired)
 
     def starved(self) -> Timer | None:
         """At the end, return a timer of ordinary length that faster ones have kept from firing."""
-        if self.calm_time is not None:  # it was set beyond the usual end
+        if self.calm_time is not None:  # pending timers may date from after the usual end
             return None
         timers = (timer for timer in self.schedule.timers if timer.duration <= DELAY_LIMITS[-1])
         return next((timer for timer in timers if timer.site not in self.habits.endless), None)
 
     def has_seen(self, timer: Timer) -> bool:
-        """Return whether a timer is just one more round of a loop, or a timeout that one renews.
+        """Return whether a timer is just one more round of a loop, or a timeout that a loop renews.
 
-        The same line may also set a much longer one, or one that has long ceased to be renewed.
+        The site alone does not tell: the same line may set a much longer timer, or stop renewing.
         """
         latest = max(self.last_round.values(), default=self.whole.began)
         is_recent = timer.due - timer.duration >= (self.whole.began + latest) // 2
@@ -151,7 +161,11 @@ class Routine:
         return End.CALM if is_calm and (self.calm_time or not is_at_bound) else End.STEP_BOUND
 
     def awaits_limit(self, event: Event) -> bool:
-        """Without habits, the execution only has to find them, and is then repeated."""
+        """Return whether the run must go on because a count may yet reach its limit.
+
+        A run that knows no endless loops does not wait, since it is repeated once it has found
+        them.
+        """
         now = self.schedule.now
         if not self.habits.has_loops or self.whole.steps >= self.bound.last_step:
             return False
@@ -183,7 +197,7 @@ class Routine:
         return timer.site[0] in self.habits.leftovers and timer.duration > DELAY_LIMITS[-1]
 
     def is_distant(self, timer: Timer, pace: float) -> bool:
-        """Return whether a timer lies beyond the bound, at so many steps per microsecond."""
+        """Return whether a timer lies beyond the bound, at `pace` steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
         is_too_many = self.whole.steps + steps >= self.bound.last_step
         if self.appointment and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps:
@@ -202,7 +216,7 @@ class Routine:
         return self.bound.is_reached(whole.steps, seconds, is_awaiting)
 
     def habits_at_bound(self) -> Habits:
-        """Add to the habits what has had its rounds, and shows no sign of ending."""
+        """Return the habits, extended by the timers and traffic that still recur at the bound."""
         now = self.schedule.now
         last_quarter = self.whole.began + LAST_QUARTER * (now - self.whole.began)
         active = {key for key, time in self.last_round.items() if time >= last_quarter}

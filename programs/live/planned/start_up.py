@@ -1,8 +1,9 @@
-"""Let servers finish starting before their clients dial.
+"""Let servers finish starting before their clients connect, in a run where nothing should go wrong.
 
 All programs start at once, but a server may sleep, or connect to its database, before it listens.
-So a dial or datagram waits while its port has yet to open. Whether it ever will shows only later.
-Hence the natural run first waits for every port, and is repeated if one of them stays closed.
+So an attempt to connect, or a datagram, waits while its port is not open yet. Whether the port will
+ever open shows only later. So the first run waits for every port, and is repeated if a port stays
+closed.
 """
 
 from __future__ import annotations
@@ -23,14 +24,14 @@ ADDRESSED_TO_PORTS = ("connect", "datagram", "connected datagram")
 class StartUp:
     def __init__(self, run: LiveRun, late_ports: frozenset[Port] | None) -> None:
         self.run = run
-        self.late_ports = late_ports  # that are worth waiting for; None if any may be
+        self.late_ports = late_ports  # the ports worth waiting for; None means all ports
         self.awaited: set[Port] = set()
         self.opened: set[Port] = set()
-        self.early: set[EventKey] = set()  # at the present point
+        self.early: set[EventKey] = set()  # the events that must wait for a port now
 
     def update(self, events: Sequence[Event]) -> None:
         early = [event for event in events if self.is_early(event)]
-        # A client's timeout waits too, unless others are waiting for that node to listen.
+        # A waiting client's timers wait too, unless other nodes are waiting for it to listen.
         clients = {event.source[0] for event in early} - {event.node for event in early}
         timers = [event for event in events if event.rank is Rank.TIMER and event.node in clients]
         self.early = {event.key for event in (*early, *timers)}

@@ -1,8 +1,9 @@
-"""Tell the rounds of an endless loop that bring new work from those that only repeat.
+"""Find out which rounds of an endless loop bring new messages, so that the search skips no news.
 
 A worker that polls a queue sets the same timer forever, but its ninth job may be the one that
-matters. So a round counts as a repetition only if its messages have been seen before, and if no
-round with *news* is still to come. The execution that runs up to the bound shows when the last is.
+matters. The search injects delays and faults only in rounds that are no repetition. A round counts
+as a repetition only if its messages have been seen before, and no later round has a new message.
+One run of full length shows when the last new message comes.
 """
 
 from __future__ import annotations
@@ -27,10 +28,10 @@ class Traffic:
         self.schedule = schedule
         self.began = schedule.now
         self.times: defaultdict[Hashable, set[int]] = defaultdict(set)
-        self.shapes: dict[Hashable, int] = {}  # the first time of each, whatever its numbers are
+        self.shapes: dict[Hashable, int] = {}  # when each message first came, ignoring its numbers
 
     def note(self) -> list[int]:
-        """Record what is pending, and return at how many times each of those has been."""
+        """Record the pending messages and jobs, and return how often each has been seen so far."""
         now = self.schedule.now
         counts = []
         for event in self.schedule.events:
@@ -43,9 +44,10 @@ class Traffic:
         return counts
 
     def last_news(self) -> int:
-        """Return the time of the last new message, or -1 if the second half still has some.
+        """Return the time of the last new message, or -1 if it lies in the run's second half.
 
-        If messages are numbered, all are new. Then only those count that differ in more than that.
+        Numbered messages are all new. In that case, messages that differ only in numbers count as
+        equal.
         """
         middle = (self.began + self.schedule.now) // 2
         exact = max(map(min, self.times.values()), default=-1)

@@ -1,4 +1,7 @@
-"""What the sockets of programs send each other. Stored traces have these class and field names."""
+"""Define the messages that the simulated TCP and UDP sockets of programs send each other.
+
+Stored traces contain these class and field names, so do not rename them.
+"""
 
 from __future__ import annotations
 
@@ -44,9 +47,9 @@ ANSWERS = ("accept", "refuse", "no answer")
 ENDINGS = ("close", "disconnect", "crash", "timeout", "silence")
 DATA = ("data", "last data")
 PROBE_ANSWERS = ("probe lost", "probe refused")
-# So many writes, or else all in flight, may arrive together. Every count would take quadratic time.
+# One read gets up to this many writes, or all in flight. Trying every count takes quadratic time.
 MAX_JOINED = 4
-# What the stand-in for TLS writes last. The socket turns it into a "close notify".
+# The last bytes that the simulated TLS writes. The socket turns them into a "close notify".
 CLOSE_NOTIFY = b"\0the close_notify of plain TLS\0"
 
 
@@ -59,11 +62,11 @@ class Segment:
     source: int = 0
     target: int = 0
 
-    ip_version: ClassVar[int] = 4  # no field, which would change the digests in stored traces
+    ip_version: ClassVar[int] = 4  # not a field, since that would change digests in stored traces
 
     @property
     def destination(self) -> tuple[str, int]:
-        """The group, if any, and the port."""
+        """The multicast or broadcast address ("" if there is none) and the target port."""
         return "", self.target
 
     def reply(self, kind: Kind) -> Segment:
@@ -96,7 +99,10 @@ class GroupDatagram(Segment):
 
 @record(frozen=True, slots=True)
 class Burst(Segment):
-    """All the writes that were in flight, which were too many to try each number of them."""
+    """All the writes in flight on a connection, joined into one segment.
+
+    The class tells the receiver that joining more than MAX_JOINED, but not all, was not tried.
+    """
 
 
 @record(frozen=True, slots=True)

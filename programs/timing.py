@@ -1,4 +1,8 @@
-"""The names under which the model knows the timers of a program's event loop."""
+"""Constants about time that the simulated event loop and the searches share.
+
+To the checker, a program is a node with a few named timers. CLOCK stands for all of its asyncio
+timers. The other names resume a stopped event loop, or run an executor job.
+"""
 
 CLOCK = "<clock>"
 PATIENT_CLOCK = "<patient clock>"  # waits until no message is in flight anywhere
@@ -7,5 +11,6 @@ SPINNING = "<spinning loop>"  # resumes a loop that never becomes idle; that may
 RESUMING = (PAUSED, SPINNING)
 JOB = "<job "  # begins the name of each timer that runs an executor's job; that takes no time
 
-# A delay counts as one more deviation for each of these seconds that it exceeds.
+# `--deviations K` allows K delays or faults. A delay counts once more for each of these durations,
+# in seconds, that it exceeds.
 LONG_DELAYS = (10, 100)

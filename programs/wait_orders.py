@@ -1,11 +1,11 @@
-"""The order of the sets that `asyncio.wait` returns is a choice of the search.
+"""Let the checker try different iteration orders of the task sets that `asyncio.wait` returns.
 
-Real tasks are hashed by address, so `done.pop()` may take any that has finished. Here all have the
-same hash, which would hide every order but one.
+Real tasks are hashed by address, so `done.pop()` may return any finished task. Under the checker
+all tasks have the same hash, which would hide every order but one.
 
-Most programs never see the order: they test `task in done`, or cancel what is pending. So a set
-gets its order only when it is first iterated or popped. It keeps that, as a real set does, until it
-gains a member.
+Most programs never see the order: they test `task in done`, or cancel what is pending. So a set's
+order is chosen only when it is first iterated or popped. Like a real set, it keeps that order until
+it gains a member.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from .runtime.fidelity import is_faithful
 from .runtime.frames import is_program_code, line_of
 from .runtime.set_watch import harmless_purposes
 
-MAX_PERMUTED = 4  # members of a set whose orders are all tried
+MAX_PERMUTED = 4  # the largest set for which all orders are tried
 SOME_ORDERS = (
     f"a set of over {MAX_PERMUTED} tasks from asyncio.wait in {{}} is tried in some orders only"
     " (each task first, and each two both ways)"
@@ -44,7 +44,7 @@ REAL_WAIT = vars(asyncio.tasks)["_wait"]
 
 
 def keeping_class(name: str) -> Callable[..., Any]:
-    """Return a method of `set` whose result, such as `done - {stop}`, has any order too."""
+    """Wrap the `set` method `name`, so that a result such as `done - {stop}` is a `WaitSet` too."""
     method = getattr(set, name)
 
     def derive(members: WaitSet, *others: Any) -> Any:
@@ -76,7 +76,11 @@ class WaitSet(set[Any]):
         return repr(set(self))
 
     def ordered(self, user: FrameType) -> list[Any]:
-        """Return the members in their order. Have it chosen, if the frame `user` can tell."""
+        """Return the members in this set's order.
+
+        If there is no order yet, the search chooses one, unless it cannot matter to the frame
+        `user`.
+        """
         known = [member for member in self.order if member in self]
         if len(known) == len(self):
             return known
@@ -97,7 +101,7 @@ for _name in ("sub", "and", "xor", "or", "rsub", "rand", "rxor", "ror"):
 
 
 def in_order(iterator: Iterator[Any], members: list[Any]) -> Iterator[Any]:
-    """Advance the set's own iterator too, since that raises if the set changes size."""
+    """Yield `members`, and advance the set's own `iterator`, which raises if the set is resized."""
     for _ in iterator:
         yield members.pop(0)
 
@@ -111,9 +115,10 @@ def is_indifferent(user: FrameType, members: list[Any]) -> bool:
 
 @lru_cache(1024)
 def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
-    """Recognize a loop that only cancels, and a `gather` whose results are dropped.
+    """Return the purpose of the iteration at `offset`, if its order may be irrelevant, or None.
 
-    `file` only completes the cache key, since code objects from different files can be equal.
+    That is a loop that only cancels, or a `gather` whose results are dropped. `file` only completes
+    the cache key, since code objects from different files can be equal.
     """
     for node, parents in syntax_at(code, offset):
         # From Python 3.12 on, the position of a loop is that of its iterable.
@@ -129,7 +134,11 @@ def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
 
 
 def chosen_order(members: list[Any], user: FrameType) -> tuple[Any, ...]:
-    """Have the search try the orders. They share a step's limit with its random draws."""
+    """Return the members in an order that the search chooses.
+
+    A step has a limited number of choices, including random draws. Beyond that limit, keep the
+    given order and warn.
+    """
     draws: Any = RUNNING.draws
     positions = [*range(len(members))]
     if len(members) <= MAX_PERMUTED:
@@ -149,7 +158,7 @@ def chosen_order(members: list[Any], user: FrameType) -> tuple[Any, ...]:
 
 
 async def wait(_node: object, *arguments: Any) -> tuple[set[Any], ...]:
-    """Stand for the part of `asyncio.wait` that makes its two sets."""
+    """Replace `asyncio.tasks._wait`, and return its sets as `WaitSet`s if order can matter."""
     sets: tuple[set[Any], ...] = await REAL_WAIT(*arguments)
     return tuple(map(WaitSet, sets)) if max(map(len, sets)) > 1 and is_faithful() else sets
 

@@ -1,7 +1,9 @@
-"""`search` begins with levels 0 and 1, and then alternates higher ones with random runs.
+"""Divide the budget of the `search` command between random runs and a systematic search.
 
-Most bugs lie a few deviations from the natural run, but those of a cluster may need dozens. So the
-deviations get at most half of the runs, of their steps, and of the time.
+The systematic search tries all executions with K *deviations* (delays or faults), which form level
+K. Most bugs need few deviations, but a bug in a cluster may need dozens. So `search` begins with
+levels 0 and 1, and then alternates higher levels with random runs. The levels get at most half of
+the runs, of the steps, and of the time.
 """
 
 from __future__ import annotations
@@ -17,13 +19,15 @@ from roamcheck.checker.support.options import SamplingOptions
 
 from .deviations.driver import Driver
 
-FIRST_TURN = 32  # random runs. Turns double, since each one of the deviations compiles their model
+# The random runs between the first two turns of the systematic search. Later gaps double, since
+# each turn compiles a model.
+FIRST_TURN = 32
 
 
 class Alternation:
-    """Decides when the deviations have a turn, and how long it is.
+    """Decides when the search by deviations has a turn, and how long that turn is.
 
-    Random runs keep their own numbers, so that a seed means the same without deviations.
+    Random runs are numbered separately, so a seed gives the same runs with or without deviations.
     """
 
     sampler: Sampler  # of the random runs
@@ -40,8 +44,8 @@ class Alternation:
             on_violation=on_violation,
         )
         self.driver.steps_left = options.examples * options.max_steps // 2
-        self.matched = 0  # the random runs before the latest turn
-        self.due = 0  # and before the next
+        self.matched = 0  # the number of random runs before the latest turn
+        self.due = 0  # the number of random runs at which the next turn is due
 
     def has_budget(self) -> bool:
         options = self.options
@@ -80,7 +84,10 @@ class Alternation:
         return len(sampler.pending) < pending
 
     def discount(self, sampler: Sampler) -> None:
-        """Leave out of the random runs what the deviations have spent, and what they have found."""
+        """Subtract the driver's executions from the sampler's budget.
+
+        Also stop sampling the properties that the driver has decided.
+        """
         driver = self.driver
         if driver.is_interrupted:
             raise KeyboardInterrupt

@@ -1,7 +1,7 @@
-"""Find the trace for a warning of an exception that a framework only logs.
+"""Find a trace that leads to an exception which a framework catches and only logs.
 
-Such a step is like any other, so no search keeps its path. The search that has met it is therefore
-repeated on a model in which the exception is fatal, until it first fails.
+Such an exception causes a warning, but no step fails, so the search keeps no path to it. The search
+is therefore repeated on a model in which logged exceptions are fatal, until the first failure.
 """
 
 from __future__ import annotations
@@ -24,7 +24,10 @@ LOGGED_EXCEPTION = "logged_exception"  # names the trace
 def with_crash_trace(
     result: Result, searched: NetworkBuilder, search: Callable[[NetworkBuilder], Result]
 ) -> Result:
-    """Add the warnings and the trace, if the model of `searched` has logged an exception."""
+    """Return `result` with a warning for each exception logged in the model of `searched`.
+
+    `search` is run on a new model to get a trace for the first such exception.
+    """
     logged = precision_in(searched).logged
     if not logged:
         return result

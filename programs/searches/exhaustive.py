@@ -1,4 +1,8 @@
-"""`check` of programs: the search of their states, and the searches that accompany it."""
+"""Run the `check` command on a model with asyncio programs.
+
+The main work is an exhaustive search of states. A short systematic search of delays and faults (the
+`Interlude`) accompanies it, to find deep bugs sooner.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,10 @@ class ProgramProcedure(Procedure):
 
     @override
     def diagnosing(self, progress: Observer | None) -> Observer:
-        """Only a check that explains itself has the interlude. A sweep has seeds for that."""
+        """Enable the interlude, and return an observer that explains why a search is slow.
+
+        A sweep does not call this method, since its seeds serve to find deep bugs.
+        """
         self.interlude.awaits_levels = self.check.options.max_depth is None  # they would exceed it
         return explaining(self.check, progress)
 

@@ -1,12 +1,14 @@
-"""The runs of a hunt on one network with programs.
+"""Make the random runs for one seed of a `hunt`, if its network has asyncio programs.
 
-To go back to a state, a program must repeat all of its inputs. So these runs only go forward. The
-natural run comes first: it shows which ports open late, which timers are endless, and over how many
-steps the random deviations of the next run should be spread. Further runs add one fault each,
-within the recovery from the one before.
+A program can return to an earlier state only by repeating all of its inputs, so these runs never
+backtrack. The *natural run*, without delays or faults, comes first. It shows which ports open late,
+which timers are endless, and how long a run is. The next run has random *deviations* (delays and
+faults). Each further run adds one fault during the recovery from the previous fault.
 
-Each seed has a builder of its own. A shared one would learn from the seeds before it, and a seed's
-run would then differ from process to process.
+Runs use live objects for speed. A failure is confirmed on the slower *guarded model* of `check`.
+
+Each seed has its own model builder. A shared builder would learn from earlier seeds, so a seed's
+run would differ between processes.
 """
 
 from __future__ import annotations
@@ -53,18 +55,20 @@ from .deviations.runner import failing, lead_of
 from .deviations.scrutiny import SearchCoverage, ThoroughObserver
 from .random_deviations import LateFaultPrompter, RandomPrompter
 
-SEEDS_PER_SPOT_CHECK = 16  # a few steps on the guarded model cost as much as a whole run
-SPOT_CHECKED_NODES = 5  # at most; see `OneStartCompiler`
-RETRY_STEPS = 1_000  # after so many with deviations, a network gets no further try
-LATE_FAULTS = (2, 3, 3, 5)  # how many a seed may add, at the cost of a run for each
-DROPPING_STEPS = 30_000  # for the runs that try a failure with fewer deviations
+# Only one seed in 16 is spot-checked on the guarded model, where a few steps cost a whole run.
+SEEDS_PER_SPOT_CHECK = 16
+SPOT_CHECKED_NODES = 5  # larger networks have too many initial states for a spot check
+RETRY_STEPS = 1_000  # no further try begins after this many steps in runs with deviations
+LATE_FAULTS = (2, 3, 3, 5)  # the number of added faults is drawn from these; each costs a run
+DROPPING_STEPS = 30_000  # the step budget for retrying a failure with fewer deviations
 NOT_REPEATED = Unknown("a run fails on live objects, but not in the guarded model")
 
 
 class OneStartCompiler(NetworkCompiler):
-    """If each of 20 programs can pause in its start, the model has a million initial states.
+    """A compiler that generates only one of the model's initial states.
 
-    A live run starts its nodes by itself, so only the steps on the guarded model need them.
+    If each of 20 programs can pause in its start, there are a million. Live runs start their nodes
+    themselves, so only the guarded model needs all initial states.
     """
 
     @override
@@ -87,7 +91,7 @@ class HuntBuilder(NetworkBuilder):
 
 
 class HuntObserver(ThoroughObserver):
-    """Notes the goals that are reached, which would otherwise end a run."""
+    """An observer that records reached goals in `coverage`, instead of ending the run at them."""
 
     @override
     def screen(self, before: Any, state: Any) -> list[str]:
@@ -102,7 +106,10 @@ class HuntObserver(ThoroughObserver):
 
 
 class ProgramHunt:
-    """The `ForwardRuns` of programs. It keeps what has to survive a rebuild of the model."""
+    """Runs one seed and confirms its failures, as the `ForwardRuns` interface requires.
+
+    Its attributes survive a rebuild of the model.
+    """
 
     def __init__(self, system: NetworkSystem, strategy: str, max_steps: int | None) -> None:
         self.builder = HuntBuilder(system)
@@ -112,7 +119,7 @@ class ProgramHunt:
         self.coverage = SearchCoverage()
         self.habits = Habits()
         self.steps = 0
-        # Of the run that has failed.
+        # The next three attributes describe the run that has failed.
         self.leads: dict[str, Lead] = {}
         self.decisions: Decisions = {}
         self.last_point = 0
@@ -122,7 +129,10 @@ class ProgramHunt:
         return LiveModel(self.builder, RunLedger(model), observer)
 
     def execute(self, live: LiveModel, prompter: Callable[[], Prompter]) -> ImprovisedExecution:
-        """The guards may repeat an execution, which then needs a new prompter."""
+        """Run and return one execution, in which a `Prompter` chooses the deviations.
+
+        `prompter` is a factory, since the execution may have to be restarted.
+        """
         execution = live.guarded(
             lambda: ImprovisedExecution(live, prompter(), self.habits, self.max_steps)
         )
@@ -143,7 +153,7 @@ class ProgramHunt:
         def attempt(model: Model) -> ForwardReport | None:
             try:
                 return None if fails_to_start(model) else self.run_on(model, seed, tries)
-            except (HandlerError, Unrepeatable, NeedsGraph):  # the first while the nodes start
+            except (HandlerError, Unrepeatable, NeedsGraph):  # HandlerError: at a node's start
                 return None
 
         return self.builder.with_model(attempt)
@@ -177,7 +187,10 @@ class ProgramHunt:
         deviant: ImprovisedExecution,
         seed: str,
     ) -> ImprovisedExecution | None:
-        """Add faults one by one. Return the first run that fails, or leaves a new doubt."""
+        """Rerun with one more fault each time, and return the first run that fails, or else None.
+
+        A run is also returned if it cannot judge a property that `deviant` could judge.
+        """
 
         def prompter(earlier: ImprovisedExecution, number: int) -> Prompter:
             return LateFaultPrompter(earlier, OwnRandom(f"{seed} late {number}"))
@@ -186,7 +199,8 @@ class ProgramHunt:
             return {p.name for p in model.properties if is_testable(p) and lacks_end(p, execution)}
 
         rng = OwnRandom(f"{seed} late")
-        # A delay can cause a recovery too, but mostly the deviant run has spent the budgets.
+        # Start from either run. `deviant` may have a recovery to disturb, even after a mere delay,
+        # but it has usually spent the fault budgets.
         last = rng.choice((natural, deviant)) if deviant.fault_points else natural
         budget = self.steps + RETRY_STEPS
         for number in range(rng.choice(LATE_FAULTS)):
@@ -302,7 +316,7 @@ def is_testable(prop: Property) -> bool:
 
 
 def is_calm(execution: ImprovisedExecution) -> bool:
-    """Return whether it has ended with nothing left but endless loops."""
+    """Return whether the execution has ended with nothing left to run but endless loops."""
     habits = execution.plan.habits
     has_only_loops = bool(habits.endless) and not habits.is_busy and not execution.starved
     is_at_bound = execution.end is End.STEP_BOUND and not execution.is_out_of_steps
@@ -320,7 +334,10 @@ def lacks_end(prop: Property, execution: ImprovisedExecution) -> bool:
 
 
 def unfired_timer(natural: ImprovisedExecution) -> int:
-    """Return the duration of the longest timer of the user's that has never ended, or else 0."""
+    """Return the duration of the longest user timer that was still waiting at the step bound, or 0.
+
+    Only timers from places where no timer has ever ended count.
+    """
     if natural.end is not End.STEP_BOUND:
         return 0
     ended = natural.routine.longest_round

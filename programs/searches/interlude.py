@@ -1,13 +1,14 @@
-"""A breadth-first search of real programs may drown long before the depth of their first bug.
+"""Pause a long exhaustive check of programs to try every execution with one delay or fault.
 
-So a check that is not done after a fixed amount of work pauses once, for the executions with up to
-one deviation. It reports what they confirm, and goes on. They never contribute a `holds`.
+A breadth-first search may take hours to reach the depth of the first bug. So after a fixed amount
+of work it pauses once, for *levels* 0 and 1: the executions with at most one delay or fault. Their
+violations are reported, and the search goes on. They never establish that a property holds.
 
-They also run before a check passes in which a program has read its clock, unless time passes there.
-No list of operations can tell whether a date decides something, but a delay shows it.
+The levels also run before a check passes, if a program has read its clock and has no `tick` to
+advance it. Only a delay can show whether the time decides something.
 
-Work is counted, not timed, so that a result is reproducible. Each step that has to be run counts
-the objects of its node, which are frozen, and the watched globals, which cost half as much.
+Work is counted, not timed, so that results are reproducible. A step costs one unit for each object
+of its node, and half a unit for each watched global.
 """
 
 from __future__ import annotations
@@ -37,9 +38,10 @@ from roamcheck.programs.runtime.time.readings import ABSOLUTE
 if TYPE_CHECKING:
     from .deviations.driver import Driver
 
-WORK_BEFORE_LEVELS = 80_000  # objects, which is five to ten seconds
+WORK_BEFORE_LEVELS = 80_000  # units of work, about five to ten seconds
 MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the search up for an hour
-# While every reading is a stand-in, its uses are seen anyway, and a heartbeat could take minutes.
+# The step budget of the levels if no program has needed the absolute time. Clock readings are then
+# symbolic, so the exhaustive search sees their uses anyway, and a heartbeat could take minutes.
 STEPS_WITHOUT_DATES = 4_000
 
 
@@ -51,7 +53,7 @@ class Interlude:
         self.check = check
         self.builder = check.builder
         self.options = check.options
-        self.progress = check.progress  # the caller's, which diagnoses nothing
+        self.progress = check.progress  # the caller's own callback, without the diagnosis
         self.awaits_levels = False
         self.work = 0
         self.driver: Driver | None = None  # once the levels have run
@@ -76,7 +78,10 @@ class Interlude:
         return exploration
 
     def may_miss_delays(self, result: Result) -> bool:
-        """Return whether something holds, although a program reads a clock that no delay moves."""
+        """Return whether `result` says that a property holds, although a delay might break it.
+
+        That can happen if a program reads its clock, and has no `tick` that lets delays advance it.
+        """
         if not result.stats.complete or not has_claim(result):
             return False
         system = self.builder.system
@@ -89,7 +94,8 @@ class Interlude:
     def after_first_level(self, result: Result) -> Result:
         """Run what is left of levels 0 and 1, and warn if that is impossible."""
         driver = self.driver or self.new_driver()
-        # With the absolute time in its states, a complete search has met no endless loop.
+        # If states include the absolute time, the search was complete only because no loop is
+        # endless. The levels then need no step budget.
         clocks = self.builder.system.learned.runtime_settings
         readers = precision_in(self.builder).clock_readers
         has_dates = any(clocks.get((name, "level"), 0) >= ABSOLUTE for name in readers)
@@ -121,17 +127,17 @@ class Interlude:
     def count_work(self, state: LocalState) -> None:
         self.work += len(state.form) + len(state.definition.guards.shared.scan.watches) // 2
         if self.work >= WORK_BEFORE_LEVELS:
-            # To ask for no more steps suspends the search, and has `around` called again.
+            # Request a rebuild that adds nothing. It suspends the search, and calls `around` again.
             raise BranchLimitExceeded(NOTHING_LEARNED)
 
     def run_levels(self) -> None:
-        self.builder.verify()  # what changes from here on is not the search's doing
+        self.builder.verify()  # check the globals now, before another search can change them
         self.awaits_levels = False
         driver = self.new_driver()
         driver.steps_left = MAX_STEPS
         try:
             driver.take_turn()
-        except RoamcheckError as error:  # the search decides whether the model is to be refused
+        except RoamcheckError as error:  # only the exhaustive search may reject the model
             log_note(f"the executions with up to 1 deviation could not be explored: {error}")
             return
         self.driver = driver

@@ -1,11 +1,12 @@
-"""Overlaps multiply the states, but most bugs need none. So `--first` looks without them first.
+"""Speed up `check --first` by first searching a simpler model, in which inputs never overlap.
 
-That search runs on a second build of the model, which lacks the outcomes in which a loop pauses.
-Its states are states of the model as written, so its paths can be followed there, and are reported
-only once they have been. It never contributes a `holds`.
+An *overlap* is an input that arrives while a program is still busy with another. Overlaps multiply
+the states, but most bugs need none. So a second build of the model omits the outcomes in which an
+event loop pauses for an overlap. Its counterexamples are reported only after a replay on the full
+model. It never establishes that a property holds.
 
-It may be endless, while a shallow bug needs an overlap. So it takes turns with the full search, and
-each turn is longer than the last. The handlers' results are memoized, so a turn repeats little.
+The simpler search may be endless, while a shallow bug needs an overlap. So it takes turns with the
+full search, and each turn is longer than the last. Handlers are memoized, so a turn repeats little.
 """
 
 from __future__ import annotations
@@ -37,16 +38,17 @@ from roamcheck.programs.diagnosis.growth import overlapping_nodes
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.wording.steps import paused_programs
 
-FIRST_TURN = 256  # states without overlaps
-GROWTH = 4  # from one turn to the next
-# A step takes time in proportion to its depth, so a turn's depth grows with the root of its states.
+FIRST_TURN = 256  # the state budget of the first turn without overlaps
+GROWTH = 4  # the factor by which each turn's budget grows
+# A turn's depth limit is this factor times the square root of its state budget, since a step takes
+# time in proportion to its depth.
 DEPTH_FACTOR = 2
-EVEN_DEPTH = 48  # after a turn of this depth, the full search gets as many states as that had
+EVEN_DEPTH = 48  # after a turn of this depth, the full search gets equally many states
 NOTE = "found in a search without overlaps; a trace with one may be shorter"
 
 
 class OverlapsLast:
-    """Searches the states of a check. Its attributes let a rebuilt model go on."""
+    """The exhaustive search of one check, which can continue after a rebuild of the model."""
 
     def __init__(self, check: Check) -> None:
         assert isinstance(check.builder, NetworkBuilder)
@@ -56,26 +58,26 @@ class OverlapsLast:
         self.findings = check.findings
         self.turn: int | None = FIRST_TURN  # in states; None once only the full search is left
         self.simple: NetworkBuilder | None = None  # of the model without overlaps
-        self.simple_for: object = None  # the compiler of the full model, whose states `simple` has
-        self.searched: tuple[Model, Exploration] | None = None  # by `simple`, in this turn
+        self.simple_for: object = None  # the full model's compiler when `simple` was copied
+        self.searched: tuple[Model, Exploration] | None = None  # this turn's result
 
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
-        """Search `model`. With `--first`, alternate a search without overlaps and the full one.
+        """Search `model`. With `--first`, alternate a search without overlaps and the full search.
 
-        The turns end with a result that decides the check. If instead the first can get no
+        The turns end once a result decides the check. If the search without overlaps gets no
         further, or its paths do not replay, the full search runs alone up to the user's limits.
         """
-        has_started = len(model.steps) > 1  # else the only step repeats the exception of a start
+        has_started = len(model.steps) > 1  # false if a node raised at its start
         if not (self.options.first and has_started and overlapping_nodes(model)):
             return dispatch.explore(
                 self.builder, model, self.engine, self.options, progress, context
             )
         while self.turn is not None:
             simple_model, simple = self.search_without_overlaps(self.turn, progress)
-            # A result in which all is unknown, since that search proves nothing. Violations reach
-            # the report through `findings`, where `record_paths` puts them.
+            # Leave every verdict unknown, since a search without overlaps proves nothing.
+            # Violations reach the report through `findings`, where `record_paths` puts them.
             outcome = replace(aborted_search(self.findings, model), counts=simple.counts)
             if simple.interrupted or simple.stopped is not None:
                 return replace(outcome, interrupted=simple.interrupted, stopped=simple.stopped)
@@ -144,9 +146,9 @@ class OverlapsLast:
         return min(turn, self.options.max_states or turn), depth
 
     def was_cut_short(self, simple: Exploration, turn: int) -> bool:
-        """Return whether the next turn would get further.
+        """Return whether the next turn would get further than the search `simple` did.
 
-        It would if the search `simple` has met a limit that then rises. The user's limits do not.
+        It would if `simple` stopped at a limit that grows. The user's limits do not grow.
         """
         states, depth = self.limits(turn)
         more_states, more_depth = self.limits(turn * GROWTH)
@@ -157,10 +159,10 @@ class OverlapsLast:
         return simple.counts.depth >= depth and more_depth > depth
 
     def record_paths(self, paths: dict[str, Counterexample], simple: Model, model: Model) -> bool:
-        """Record those that are also counterexamples in `model`. Return whether there are any.
+        """Record the `paths` that are also counterexamples in `model`. Return whether any is.
 
-        `paths` are those of `simple`, by property. `followed` renumbers their steps, and `confirm`
-        replays the result. None is known to be shortest, since an overlap may allow a shorter one.
+        `paths` has the counterexamples of `simple`, by property. They are not marked as shortest,
+        since an overlap may allow a shorter one.
         """
         confirmed = {
             name: moved
@@ -175,10 +177,10 @@ class OverlapsLast:
 
 
 def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
-    """Return a search's counterexamples, if they decide the check.
+    """Return a search's counterexamples by property if they decide the check, or else `{}`.
 
-    They are keyed by property. A handler's exception always decides it, as does the violation of a
-    required property. Goals that are reached do only once no required property is left.
+    A handler's exception always decides it, as does the violation of a required property. Reached
+    goals decide it only once no required property is left.
     """
     paths = {n: v.counterexample for n, v in search.verdicts.items() if isinstance(v, Violated)}
     if (failure := failure_of(model, search)) is not None:
@@ -187,10 +189,10 @@ def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
 
 
 def followed(path: Counterexample, simple: Model, model: Model) -> Counterexample | None:
-    """Return the path through the same states of `model`, which numbers the outcomes otherwise.
+    """Translate a path of `simple` into a path through the same states of `model`, or return None.
 
-    `theirs` is the state in `simple`, and `ours` that in `model`. For each step, the outcome that
-    keeps them equal is chosen. Returns None if there is none.
+    The two models number the outcomes of a step differently. So each step is replaced by the
+    outcome that keeps the states equal: `theirs` in `simple`, and `ours` in `model`.
     """
     ours = theirs = simple.initial_states[path.initial]
     if ours not in model.initial_states:
@@ -210,9 +212,9 @@ def followed(path: Counterexample, simple: Model, model: Model) -> Counterexampl
 
 
 def outcome_of(model: Model, step: Step, state: State) -> Any:
-    """Return what `fire` does, or the place of the exception with which a path ends.
+    """Return the result of firing a step, or the source location of the exception that it raises.
 
-    Two exceptions are never equal, but their places in the code can be compared between models.
+    Two exceptions are never equal, but their locations can be compared between models.
     """
     try:
         return fire(model, step, state)

@@ -1,11 +1,12 @@
-"""Draw the deviations of one run of a hunt.
+"""Choose random delays and faults (*deviations*) for one run of the `hunt` command.
 
-A fixed rate would give a short run none, and bury a long one under hundreds. So a run draws how
-many it wants of each kind, and spreads them over the length of the natural run. Each kind is often
-left out altogether, since a crash, say, can hide what a delay would show.
+The execution asks a *prompter* what to do at each *point*, where it must pick its next step. A
+fixed rate would give a short run no deviations, and a long run hundreds. So a run draws how many it
+wants of each kind, and spreads them over the length of the *natural run*, which has none. Each kind
+is often left out altogether, since a crash, say, can hide what a delay would show.
 
-A recovery may be far longer than the natural run, and only running it tells how long. So a
-`LateFaultPrompter` repeats a run, and adds one fault to what followed its last deviation.
+The recovery from a fault may last far longer than the natural run. To put a fault there too,
+`LateFaultPrompter` repeats a run, and adds one fault after its last deviation.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from roamcheck.programs.live.planned.improvised import Cue, ImprovisedExecution,
 from roamcheck.programs.live.planned.landings import INPUTS
 from roamcheck.programs.live.planned.plans import DELAY_LIMITS, LONGEST_DELAY, Delay, End, Take
 
-# How many deviations of each kind a run may want: between steps, and within them.
+# The number of deviations of each kind in a run is drawn from these tuples. `MOVE_COUNTS` is for
+# deviations between steps, and `CHOICE_COUNTS` for those within a step.
 MOVE_COUNTS = {
     DeviationKind.DELAY: (0, 1, 2, 3, 5, 8),
     DeviationKind.FAULT: (0, 1, 2, 4, 8, 16),  # as far as the network's budgets allow
@@ -34,11 +36,13 @@ CHOICE_COUNTS = {
     DeviationKind.OVERLAP: (0, 0, 1, 3),
     DeviationKind.FAULT: (0, 0, 0, 1),  # a crash within the start
 }
-PATIENCE = 20  # the points for which a deviation waits until it is possible
-ENDLESS_DIVISORS = (1, 4, 16, 16, 64)  # of an endless run's length; its later rounds mostly repeat
-CALM_DIVISORS = (1, 1, 4)  # likewise, for a recovery and the quiet stretch after it
-AT_REST = 0.2  # the share of first faults that wait for the end, when there is most to recover
-# The longest delay of a run. As with `--deviations`, long ones are unlikely.
+PATIENCE = 20  # a deviation is dropped if it stays impossible for this many points
+# Deviations fall in the first 1/n of an endless run, since its later rounds mostly repeat.
+ENDLESS_DIVISORS = (1, 4, 16, 16, 64)
+CALM_DIVISORS = (1, 1, 4)  # the same, for a recovery and the quiet stretch after it
+# The fraction of first faults that are put at the run's end, when there is most state to recover.
+AT_REST = 0.2
+# The choices for a run's longest delay, with their weights. Long delays are unlikely.
 LONGEST_DELAYS = {DELAY_LIMITS[0]: 12, DELAY_LIMITS[1]: 3, LONGEST_DELAY: 1}
 
 
@@ -51,7 +55,7 @@ class RandomPrompter(Prompter):
         divisor = rng.choice(ENDLESS_DIVISORS) if natural.end is End.STEP_BOUND else 1
         points = natural.point.number // divisor + 1
         if natural.is_out_of_steps and divisor == 1:
-            points = points // 2 + 1  # which leaves steps in which to settle
+            points = points // 2 + 1  # leave steps for the run to settle afterwards
         super().__init__({}, last_point=points + PATIENCE)
         self.due = sorted(
             (rng.randrange(points), kind)
@@ -73,7 +77,8 @@ class RandomPrompter(Prompter):
     def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
         now = execution.point.number
         if natural is not None and natural.rank is Rank.RESUME and now <= self.last_point:
-            return self.swap(execution, natural)  # a pause is there for an input to arrive in
+            # The program has paused so that an input can overlap.
+            return self.swap(execution, natural)
         is_last_chance = natural is None and not execution.holds
         self.due = [(point, kind) for point, kind in self.due if now <= point + PATIENCE]
         for point, kind in self.due:
@@ -97,7 +102,10 @@ class RandomPrompter(Prompter):
         return Delay(execution.point, self.length(execution), is_overtaken)
 
     def length(self, execution: ImprovisedExecution) -> int:
-        """Draw a time that outlasts some rounds of a timer, or a deadline that has no timer."""
+        """Draw the duration of a delay or outage, in microseconds.
+
+        It is meant to outlast some rounds of a timer, or a deadline that has no timer.
+        """
         rng = self.rng
         schedule = execution.schedule
         rounds = rng.choice((0, 0, 1, 4))
@@ -109,7 +117,10 @@ class RandomPrompter(Prompter):
         return rng.choice((0, seconds * MICROSECONDS, self.longest))
 
     def swap(self, execution: ImprovisedExecution, natural: Event) -> Take | None:
-        """Take another input of the same node first, or a listed move."""
+        """Return a move that runs another event before `natural`, or None if there is none.
+
+        The event is another input of the same node, or an action of the environment.
+        """
         rivals = [
             event
             for event in execution.schedule.events
@@ -125,7 +136,7 @@ class RandomPrompter(Prompter):
     def fault(
         self, execution: ImprovisedExecution, natural: Event | None, optional: list[Event]
     ) -> Take | None:
-        """Make a fault, an optional move or a merge of writes."""
+        """Return a random fault, optional move or merge of writes, or None if none is enabled."""
         key = None if natural is None else execution.alternatives.cut_short(natural)
         if key is None or self.rng.random() < 0.75:
             if (event := self.enabled(execution, optional)) is None:
@@ -136,7 +147,10 @@ class RandomPrompter(Prompter):
         return Take(execution.point, key, (DeviationKind.FAULT,), length=self.length(execution))
 
     def enabled(self, execution: ImprovisedExecution, events: list[Event]) -> Event | None:
-        """Draw the action first, or else the many changes of links would crowd out a crash."""
+        """Return a random enabled event among `events`, or None.
+
+        The kind of action is drawn first, or else the many link changes would crowd out a crash.
+        """
         self.rng.shuffle(events)
         ranks = {action: self.rng.random() for action in sorted({e.key.action for e in events})}
         events.sort(key=lambda event: ranks[event.key.action])
@@ -144,9 +158,9 @@ class RandomPrompter(Prompter):
 
 
 class LateFaultPrompter(RandomPrompter):
-    """Repeats an execution up to one of its `fault_points`, and makes a single fault there.
+    """Repeats an earlier execution up to one of its `fault_points`, and adds one fault there.
 
-    Of several faults, the earliest would spend the network's budget.
+    It adds only one, since the earliest of several would spend the network's fault budget.
     """
 
     def __init__(self, earlier: ImprovisedExecution, rng: Random) -> None:

@@ -1,6 +1,12 @@
-"""The leads of a random run: end it with a calm phase, and shrink what fails or does not settle.
+"""Find the failures in a random run of `search`, and shrink them.
 
-Shrinking happens on live objects, so that the guarded model takes only the steps that remain.
+A *lead* is a failure that has yet to be confirmed. To test liveness, a run ends with a *calm
+phase*, without faults or delays. A property that does not *settle* there (become and stay true) is
+a lead too, called a *suspicion*. A run is stored as *turns*: steps, each with the choices that it
+made.
+
+Shrinking replays turns on live objects, so that the slow model of `check` has to confirm only the
+steps that remain.
 """
 
 from __future__ import annotations
@@ -32,12 +38,12 @@ from roamcheck.programs.live.ending import LAST_QUARTER, SETTLING
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.replays import Attempt, LiveRun, LiveShrinker, Turn
 
-# Under a time limit, shrinking gets half of what is left, but at least this share of the limit.
+# Under a time limit, shrinking gets half the time left, but at least this fraction of the limit.
 MIN_SHRINKING_SHARE = 0.1
 
 
 class RandomLeads:
-    """Serves one attempt."""
+    """Finds and shrinks the failures of random runs, on one build of the model."""
 
     def __init__(self, live: LiveModel, leads: Leads) -> None:
         self.live = live
@@ -46,19 +52,18 @@ class RandomLeads:
         self.properties = live.properties
         self.leads = leads
         self.lengthened = 0  # steps of calm phases, beyond their least length
-        self.deadline = inf  # for the present work on live objects, in the ledger's seconds
+        self.deadline = inf  # when the current calm phase or shrinking must end, in elapsed seconds
 
     def leads_of(self, run: LiveRun) -> list[Lead]:
-        """End a run that has been counted, and return its leads.
+        """Finish a random run, and return a lead for each property that fails or does not settle.
 
-        One that has not failed gets a calm phase, if a liveness property is still open. There is
-        a lead for each property that fails or does not settle.
+        A run that has not failed first gets a calm phase, if a liveness property is undecided.
         """
         unsettled: list[str] = []
         length = len(run.taken)
         phase = None
         if not run.failures and (watched := self.live.liveness()):
-            # If the guards ask for a second try, the objects have moved on, so it needs a replay.
+            # `guarded` may call its function again. The run has changed by then, so replay it.
             replay = partial(LiveRun.replay, run.observer, run.origin, name="")
             runs = chain([run], map(replay, repeat([*run.turns])))
             self.deadline = self.ledger.seconds or inf
@@ -71,10 +76,9 @@ class RandomLeads:
         return [self.lead_of(run, name, length, phase if unsettled else None) for name in names]
 
     def heed(self, activity: str) -> None:
-        """Show what is going on. Raises KeyboardInterrupt, OutOfTime.
+        """Show `activity` in the progress line, and check for Ctrl-C and the `deadline`.
 
-        Work on one finding may take long, so it calls this often. `activity` joins the progress
-        line, and `deadline` is when the present calm phase or shrinking must end.
+        Raises KeyboardInterrupt, OutOfTime. Long work on one failure must call this often.
         """
         check_interrupt()
         self.ledger.show_progress(activity)
@@ -82,30 +86,33 @@ class RandomLeads:
             raise OutOfTime
 
     def on_calm_step(self, length: int) -> None:
-        """Keep a long calm phase visible, and within the reach of Ctrl-C and the time limit."""
+        """Show the progress of a calm phase, and raise on Ctrl-C or at the time limit."""
         self.heed(f"calm step {length:,}")
 
     def run_calmly(self, run: LiveRun, watched: list[Property]) -> tuple[CalmPhase, list[str]]:
-        """Add a calm phase. Return it and what has not settled; nothing, if time runs out."""
+        """Add a calm phase to `run`. Return the phase and the properties that have not settled.
+
+        If time runs out, no property is returned.
+        """
         phase = CalmPhase(run, watched, self.on_calm_step)
         with suppress(OutOfTime):
             return phase, self.unsettled(phase)
         return phase, []
 
     def unsettled(self, phase: CalmPhase) -> list[str]:
-        """Return the properties that do not settle, however long the phase is made.
+        """Run a calm phase, and return the properties that do not settle in it.
 
-        A short phase comes first. It is lengthened only if something is unsettled, and only while
-        the added steps stay within half of the search's, plus an allowance. Otherwise nothing is
-        suspected. Properties that are suspected already are not watched any further.
+        The phase is short at first, and is lengthened if a property is unsettled. All lengthening
+        may take half of the search's steps, plus an allowance. Beyond that, nothing is returned.
+        Properties that are suspected already are not watched any further.
         """
         ledger = self.ledger
         phase.extend(min(MIN_STEPS, longest_calm(phase)))
         # A result such as 1 instead of a bool is a mistake, which no waiting will mend.
         refuse_results(phase, TruthyResult)
-        # Only a quiescent end can still improve on a suspicion.
+        # Stop watching suspected properties: only a quiescent end could give better evidence.
         phase.properties = [p for p in phase.properties if p.name not in ledger.suspicions]
-        # A protocol that is merely slow would otherwise take nearly all steps of the search.
+        # Limit the lengthening, or else a merely slow protocol would take nearly all the steps.
         if not phase.unsettled() or 2 * self.lengthened > ledger.steps + 4 * SETTLING.steps:
             return []
         unsettled = lengthen(phase)
@@ -135,7 +142,7 @@ class RandomLeads:
     # ---- shrinking -------------------------------------------------------------------------------
 
     def shrink(self, lead: Lead) -> None:
-        """Make a lead as short as time allows. After a rebuild, a second call goes on with that.
+        """Shorten a lead's run as far as time allows. A call after a rebuild resumes that work.
 
         A failure that does not repeat stays as it is, for `confirm` to explain.
         """
@@ -164,27 +171,28 @@ class RandomLeads:
         lead.needs_shrinking = False
 
     def failing(self, lead: Lead, turns: Sequence[Turn]) -> Attempt:
-        """Try other turns for a lead. Return the steps spent, and the turns taken if it fails.
+        """Replay `turns`, a candidate in shrinking, to see whether the lead's property still fails.
 
-        Turns that raise, or whose programs cannot be restored (`Unrepeatable`), count as passing.
-        The calm phase is kept so short that the run exceeds `turns` by at most one step.
+        Return the number of steps spent, and the turns taken if it fails, or else None. A replay
+        that raises counts as passing. A calm phase may be added, but the run exceeds `turns` by at
+        most one step.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(lead.name)
         with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(self.live.observer, lead.origin, turns, lead.name)
-            # It may show only once the remaining messages are delivered.
+            # The failure may show only once the remaining messages are delivered.
             if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
                 CalmPhase(run).extend(len(turns) - len(run.turns) + 1)
             return len(run.turns), run.turns if lead.name in run.failures else None
         return len(turns), None
 
     def shrink_suspicion(self, lead: Lead) -> None:
-        """Shrink with short calm phases, and with longer ones if the result is merely slow.
+        """Shrink a lead whose property has not settled.
 
-        A full phase for every try would cost too much, but a short one also accepts runs that would
-        settle later. So the result replaces the lead's turns only if a full phase leaves it
-        unsettled too. Otherwise shrinking starts again, with phases at least twice as long.
+        A full calm phase for every candidate would cost too much, but a short phase also accepts
+        runs that would settle later. So the result is kept only if a full phase leaves it unsettled
+        too. Otherwise shrinking starts again, with phases at least twice as long.
         """
         length = MIN_STEPS
         while length <= SETTLING.least_steps:
@@ -210,11 +218,10 @@ class RandomLeads:
         return phase, lengthen(phase)
 
     def unsettling(self, lead: Lead, length: int, turns: Sequence[Turn]) -> Attempt:
-        """Try other turns for a suspicion, with a calm phase of only `length` steps.
+        """Replay `turns` and `length` calm steps, to see whether the lead's property settles.
 
-        Return the steps spent and, if the property stays unsettled, the turns before the phase.
-
-        Turns that raise, or whose programs cannot be restored (`Unrepeatable`), count as settling.
+        Return the number of steps spent, and the turns before the calm phase if the property stays
+        unsettled, or else None. A replay that raises counts as settling.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):

@@ -1,10 +1,11 @@
-"""Draw random runs of programs on live objects, and confirm their leads.
+"""Make the random runs of `search` for asyncio programs, and confirm their failures.
 
-Plain nodes fall back on the state graph whenever live objects serve badly. For programs a step
-there costs about a hundred here, so they stay live, and even go on after a known exception.
+The runs use *live objects*: real program instances that only go forward. The alternative is the
+*graph* of stored states, on which `search` falls back for ordinary nodes. For programs, a step
+there costs about a hundred live steps. So their runs stay live, even after a known exception.
 
-To confirm a lead often rebuilds the model, and the search then begins again with the same seeds.
-So leads are kept by seed, and outlive a `ProgramRuns`.
+A *lead* is a failure that has yet to be confirmed. Confirming it often rebuilds the model, and the
+search then restarts with the same seeds. So leads are kept by seed, and outlive a `ProgramRuns`.
 """
 
 from __future__ import annotations
@@ -54,7 +55,10 @@ class ProgramRuns(LiveRuns):
         found: FoundLeads,
         alternation: Alternation | None,
     ) -> None:
-        """All but `sampler` outlive a build. `alternation` gives turns to the deviations."""
+        """Prepare to sample a new build. `memory`, `found` and `alternation` outlive the build.
+
+        `alternation` runs the systematic search of delays and faults between random runs.
+        """
         self.live = LiveModel(builder, sampler)
         super().__init__(sampler, memory, self.live.executor, self.live.observer)
         self.found = found
@@ -101,10 +105,11 @@ class ProgramRuns(LiveRuns):
         self.count(length)
         if leads := self.random_leads.leads_of(run):
             return leads
-        if self.sampler.run_count in live_runs.SPOT_CHECKS:  # the guards see a few runs anyway
+        # Also check a few passing runs for impure code.
+        if self.sampler.run_count in live_runs.SPOT_CHECKS:
             self.confirmer.spot_check(run)
         if len(self.lengths) < live_runs.MAX_REMEMBERED_RUNS:
-            self.lengths[seed] = length  # after a rebuild, it is only counted
+            self.lengths[seed] = length  # so that a rebuild need not repeat this run
         return []
 
     @override
@@ -113,29 +118,30 @@ class ProgramRuns(LiveRuns):
         sampler = self.sampler
         if self.alternation is not None:
             self.alternation.add_counts(sampler)
-        # Until the graph took over, each run was shrunk on live objects, or before it was stored.
+        # Failures found before the graph took over are shrunk already, here or before being stored.
         found = sampler.counterexamples.items()
         return ending._replace(shrunk=[n for n, hit in found if hit.example <= sampler.graph_from])
 
     @override
     def planner(self) -> ProgramPlanner:
-        """Return what weighs the steps, so that the faults spread over the length of a run."""
+        """Return a planner whose step weights spread the faults over the length of a run."""
         return ProgramPlanner(self.model, self.sampler.max_steps)
 
     @override
     def extend(self, walk: Walk, periods: Periods) -> None:
-        """Fill the empty `walk` with a run, and record what repeats it.
+        """Fill the empty `walk` with a random run, and record `origin` and `turns` for replays.
 
-        `periods` yields the parts of the run: the length at which each ends, and how likely each
-        step is in it. The base class draws the steps by those, and calls `advance` for them.
+        `periods` yields the parts of the run: the length at which each ends, and its step weights.
+        The base class draws steps by those weights, and calls `advance` for each.
         """
         # How often a choice within a step, such as whether to split a write, is random in this run,
         # instead of taking its usual option.
         self.executor.rates = choice_rates(self.rng, self.sampler.max_steps)
         self.origin = RandomStart(self.rng.getstate(), self.executor.rates)
         self.turns: list[Turn] = []
-        self.raising: set[int] = set()  # the steps that raise, once an exception is no news
-        # Inputs given again to restore nodes, over all runs. `advance` limits this run's share.
+        self.raising: set[int] = set()  # steps that have raised after an exception was reported
+        # The count of inputs replayed to restore nodes, before this run. `advance` limits its
+        # growth.
         self.earlier_repeats = self.executor.objects.repeated_inputs
         # Hold back garbage collection, whose finalizers would change a live program. Also redirect
         # the file and random functions once, rather than in every step.
@@ -146,8 +152,9 @@ class ProgramRuns(LiveRuns):
     def advance(self, walk: Walk, untried: list[int], index: int | None, weights: Weights) -> bool:
         """Take step `index`, or else another of `untried`. Return whether the run goes on.
 
-        `untried` has the steps that may be enabled, among which the base class draws by `weights`.
-        A run ends when none is, when a property fails, or when it has repeated too many inputs.
+        `untried` has the steps that may be enabled, and the base class draws among them by
+        `weights`. A run ends if no step is enabled, a property fails, or too many inputs have been
+        replayed.
         """
         if not super().advance(walk, untried, index, weights) or walk.failures:
             return False
@@ -157,19 +164,19 @@ class ProgramRuns(LiveRuns):
             # The result should include the steps of this unfinished run.
             self.count(len(walk.taken))
             raise
-        # To go back from a step that raises or leaves the bounds takes all earlier inputs.
+        # Undoing a step that raises or leaves the bounds replays all earlier inputs of its node.
         repeats = self.executor.objects.repeated_inputs - self.earlier_repeats
         return repeats <= live_runs.MAX_REPEATS_PER_STEP * (len(walk.taken) + live_runs.GRACE_STEPS)
 
     @override
     def take(self, state: State, index: int, cut_off: list[int]) -> State | None:
-        """Return the state after a step, if any, and record its turn.
+        """Take step `index`, add it to `turns`, and return the new state, or None if it cannot run.
 
-        `cut_off` gets a step that is enabled but cannot be taken: it leaves the model's bounds, or
-        it raises when `no_exception` has its trace already. Any other exception ends the run.
+        The index is added to `cut_off` if the step leaves the model's bounds, or if it raises after
+        an exception has been reported already. Any other exception ends the run.
         """
         executor = self.executor
-        # It would probably raise again, and to undo that repeats all inputs of its node.
+        # Skip a step that has raised: it would probably raise again, and undoing it is slow.
         if index in self.raising:
             cut_off.append(index)
             return None

@@ -1,4 +1,7 @@
-"""`search` of programs: random runs, with turns for the deviations between them."""
+"""Adapt the `search` command, which makes random runs, to models with asyncio programs.
+
+Between the random runs, `Alternation` gives turns to a systematic search of delays and faults.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from .random_runs import FoundLeads, ProgramRuns
 
 
 class ProgramSampling(Sampling):
-    """Serves one search, through all builds of its model."""
+    """The program-specific state and hooks of one `search`, kept across rebuilds of the model."""
 
     def __init__(self) -> None:
         self.found = FoundLeads()
@@ -47,10 +50,10 @@ class ProgramSampling(Sampling):
 
     @override
     def live_runs(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> LiveRuns:
-        """Return what samples the latest build of the model.
+        """Return the object that makes random runs on the latest build of the model.
 
-        `memory` keeps the runs that found nothing in earlier builds: a run that has asked for no
-        rebuild is a run of all later models too.
+        `memory` records the runs that found nothing in earlier builds. They need no repetition,
+        since a run that has caused no rebuild is a run of all later models too.
         """
         self.builder = builder
         return ProgramRuns(builder, sampler, memory, self.found, self.alternation)
@@ -78,8 +81,9 @@ class ProgramSampling(Sampling):
 
     @override
     def can_keep_models(self, system: BuildableNetwork) -> bool:
-        """The seeds of a sweep cannot share models, since a clock is refined by all calls so far.
+        """Return False: the seeds of a sweep cannot share a built model.
 
-        The result of one seed would depend on those before it.
+        A program's clock is refined by all its uses so far, so earlier seeds would affect later
+        ones.
         """
         return False

@@ -1,18 +1,16 @@
-"""The weights of the long runs of programs.
+"""Choose how likely each step is in a random run of asyncio programs.
 
-A fault or an overlap is possible at nearly every step. If it were as likely as any other step, its
-budget would be spent before a cluster has even formed. So each run draws the pace of its faults.
+A run draws among the enabled steps in proportion to their *weights*. A *period* is a part of a run
+with fixed weights. A *plan* is the list of digits that Hypothesis has drawn for a run.
 
-No weights for the nodes' steps suit all bugs. In raftos, uniform runs elect two leaders most often,
-but commands are committed only while messages are faster than timers, and they differ only if a
-node has stalled meanwhile. So runs mix these with the weights of swarm testing.
+A fault is possible at nearly every step. If it were as likely as any other step, the fault budget
+would be spent before a cluster has even formed. So each run draws how often its faults happen.
 
-A run draws each step among the enabled ones, in proportion to its *weight*. A *period* is a part of
-a run: the length at which it ends, and its weights by step. A *plan* is the list of digits that
-Hypothesis has drawn for a run.
-
-*Swarm testing* gives each run its own random weights, so that some runs nearly lack a kind of step.
-A *node step* is the nodes' own work, such as a delivery or a timeout, unlike a fault or a move.
+*Node steps* are the nodes' own work, such as deliveries and timeouts. No weights for them suit all
+bugs. In the Raft library raftos, equal weights most often elect two leaders. But commands are
+committed only while messages are faster than timers, and conflict only if a node has stalled. So
+each run uses one of three strategies: equal weights, stalls, or *swarm testing*, in which random
+weights nearly remove some kinds of step.
 """
 
 from __future__ import annotations
@@ -27,11 +25,11 @@ from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
 from roamcheck.nodes.support.overriding import override
 
-# By the first digit of a plan.
+# The first digit of a plan is an index into this tuple.
 STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")
-USUAL_CHOICES = 4  # about so many steps of the nodes are enabled at once
-STALLED = 1e-4  # a factor that leaves a step until little else is enabled
-LONGEST_STALL = 64  # steps; likewise for a node that is down, and for a partition
+USUAL_CHOICES = 4  # the typical number of node steps that are enabled at once
+STALLED = 1e-4  # a weight factor that postpones a step until little else is enabled
+LONGEST_STALL = 64  # in steps; also sets how soon a restart or heal typically comes
 
 
 class ProgramPlanner(Planner):
@@ -44,14 +42,15 @@ class ProgramPlanner(Planner):
         self.length = length
         self.sizes = Counter(step.action for step in model.steps)
         arguments = [dict(step.arguments) for step in model.steps]
-        self.nodes = [each.get("to", each.get("node")) for each in arguments]  # whose input it is
+        # Who receives each step.
+        self.nodes = [each.get("to", each.get("node")) for each in arguments]
 
     @override
     def periods(self, plan: Sequence[int], rng: Random) -> Periods:
-        """Yield the periods of the run that has this plan.
+        """Yield the periods of a run, by the strategy that the first digit of `plan` selects.
 
-        Only its first digit counts. Without stalls there is one period, in which the node steps
-        weigh the same ("uniform") or each get a random factor ("swarm").
+        Without stalls there is one period, in which the node steps weigh the same ("uniform") or
+        each get a random factor ("swarm").
         """
         strategy = STRATEGIES[plan[0]]
         if strategy == "stalls":
@@ -61,15 +60,16 @@ class ProgramPlanner(Planner):
 
     @override
     def swarm_periods(self, weights: LazyWeights, rng: Random) -> Periods:
-        """Keep the weights that swarm testing has drawn for the nodes, but pace the faults."""
+        """Return one period with the given weights for node steps, and `paced` ones for faults."""
         drawn = [weights[index] for index in range(len(self.steps))]
         return constant(dict(enumerate(self.paced(drawn, rng))))
 
     def paced(self, weights: Sequence[float], rng: Random) -> list[float]:
-        """Return the weights with new ones for faults and moves.
+        """Return a copy of `weights` in which faults and other environment steps get new weights.
 
-        Each kind, such as "crash", draws after about how many steps it happens, and its steps share
-        that weight. A fair step, such as a restart, ends a fault, and waits at most LONGEST_STALL.
+        Each action, such as "crash", draws a mean number of steps until it happens, and its steps
+        share the resulting weight. For a step that ends a fault, such as a restart, that mean is at
+        most LONGEST_STALL.
         """
         rates: dict[str, float] = {}
         paced = [*weights]
@@ -78,7 +78,7 @@ class ProgramPlanner(Planner):
                 continue
             if step.action not in rates:
                 longest = LONGEST_STALL if step.kind.is_fair else self.length
-                # Beside USUAL_CHOICES steps of weight 1, this is drawn about once in so many steps.
+                # A weight of USUAL_CHOICES / n is drawn about once in n steps.
                 rates[step.action] = USUAL_CHOICES / log_uniform(rng, 1, longest)
             # A fair step keeps the whole weight, since few of its kind are enabled at once.
             paced[index] = rates[step.action] / (
@@ -87,7 +87,7 @@ class ProgramPlanner(Planner):
         return paced
 
     def stalls(self, rng: Random) -> Periods:
-        """Let messages outrun timers, and now and then hold back one node or some links."""
+        """Yield periods in which messages outrun timers, and one node or some steps may stall."""
         # The weight of the steps that move clocks, where a delivery has 1.
         patience = log_uniform(rng, 1 / 64, 1 / 2)
         moving = WAIT if WAIT in self.sizes else "timeout"
@@ -114,13 +114,11 @@ class ProgramPlanner(Planner):
 
 
 def choice_rates(rng: Random, length: int) -> tuple[float, float]:
-    """Draw how often a run's choices are random: those of the runtime, and the user's.
+    """Draw the probabilities that a choice within a step is random, instead of its usual option.
 
-    The others take the usual option. A run in which every dial or write meets its rare case would
-    not get far.
-
-    The runtime is the virtual loop and kernel. Its rate lies between every choice and one in
-    `length`, the most steps of a run. The user's choices are all random in half of the runs.
+    The first is for choices of the simulated loop and kernel, such as splitting a write. It lies
+    between 1 and 1 / `length`, since a run in which every write meets its rare case would not get
+    far. The second is for the user's own choices, and is 1 in half of the runs.
     """
     return 1 / log_uniform(rng, 1, length), rng.choice((1, 1, 1 / 4, 1 / 16))
 

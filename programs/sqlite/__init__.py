@@ -1,4 +1,4 @@
-"""SQLite on the disk of a program, directly or through aiosqlite and SQLAlchemy.
+"""Let a checked program use SQLite on its simulated disk, also through aiosqlite or SQLAlchemy.
 
 A connection works on a copy of its database in memory, whose bytes are its *image*. A *rival* is
 another open connection to the same file.

@@ -1,24 +1,23 @@
-"""SQLite on a program's disk: the connections and cursors that `sqlite3` gives a program.
+"""Replace the connections and cursors of `sqlite3`, so that they use a program's simulated disk.
 
 SQLite is written in C, and would open a real file. So each connection works on a private database
-in memory. It loads that from the program's file whenever the file has changed, and stores it there
-when a transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
+in memory. It reloads that database whenever the simulated file has changed, and stores it when a
+transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
 
-* A connection's `_session` has its file, and the `lock` of its transaction: UNLOCKED < READING <
-  WRITING < EXCLUSIVE. `held_lock()` also counts its `unfinished()` statements, which have rows
-  left, and `is_writing` says that one of those is a write with RETURNING. Another connection's read
-  lock blocks a commit, unless the file has a write-ahead log (is `LOGGED`).
-* `prepare` loads the latest commit, and returns a statement's `Plan`: its first `word` and its
-  lock. `perform` takes that lock, calls an action that runs the statement, and records it. At the
-  end of a transaction, `release` unlocks, and stores the image.
-* `run` and `muted` execute our own statements, unseen by the program's callbacks.
-* SQLite hides much of its state. So states are compared by what has led to it: the session's
-  `settings`, the statements of its `transaction`, the `results` of SQL functions, and the
-  `Progress` of each cursor. A `Detail` is a counter that they omit until the program reads it.
-* `RUNNING.effects` is None outside a program's steps, as in a property. `session.is_running()` is
-  False then, and also after a crash. No file or lock may change in those cases.
-* `raise_error` gives the program an error of SQLite. If `can_wait()`, the caller is aiosqlite,
-  which is tried again after "BUSY". `refuse_sql` and `refuse_real` end the check.
+* A connection's `_session` has its file and its lock: UNLOCKED < READING < WRITING < EXCLUSIVE. A
+  statement with rows left to fetch holds a lock too. Another connection's read lock blocks a
+  commit, unless the file has a write-ahead log (is `LOGGED`).
+* `prepare` loads the latest commit, and returns a `Plan` with the lock that a statement needs.
+  `perform` takes that lock, runs the statement and records it. At the end of a transaction,
+  `release` unlocks and stores the database's bytes, its *image*.
+* `run` and `muted` execute the checker's own statements, unseen by the program's callbacks.
+* The checker must compare program states, but SQLite hides much of its state. So connections are
+  compared by their history: settings, uncommitted statements, results of SQL functions, and each
+  cursor's `Progress`. A `Detail` is a counter that is compared only once the program reads it.
+* `RUNNING.effects` is None outside a program's steps, as while a property is evaluated. Then, and
+  after a crash, `session.is_running()` is False, and no file or lock may change.
+* `raise_error` gives the program an SQLite error. If `can_wait()`, the caller is aiosqlite, whose
+  call is retried after "BUSY". `refuse_sql` and `refuse_real` end the check as unsupported.
 """
 
 from __future__ import annotations
@@ -92,12 +91,12 @@ SETTERS = (
     *("setlimit", "setconfig", *OBSERVERS),
 )
 EXECUTORS = ("execute", "executemany", "executescript")
-BARRIER_QUERY = "PRAGMA database_list"  # by which the barrier looks for a real file
+BARRIER_QUERY = "PRAGMA database_list"  # the guard against real writes uses it to list files
 SHARED_MEMORY = re.compile(r"file:([^?]+)\?.*\bcache=shared|file:(/[^?]*)\?.*\bvfs=memdb")
 
 
 class Shortcuts:
-    """Leads each statement of a connection through its own class of cursors."""
+    """A mixin for both kinds of connection, which makes `execute` and the like use our cursors."""
 
     _owner: Owner | None = None  # None with check_same_thread=False
 
@@ -139,7 +138,10 @@ class Shortcuts:
 
 
 class Connection(Shortcuts, Mirror, sqlite3.Connection):
-    """A connection to a file. Stored traces know it by the name of its last base."""
+    """A connection to a database file on the simulated disk.
+
+    Stored traces identify the class by the name of its last base, so keep that base last.
+    """
 
     def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
         """Open the file on the program's disk. The first statement that needs its data loads it."""
@@ -150,16 +152,16 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         run(self, "PRAGMA secure_delete = ON")  # deleted rows would tell equal databases apart
         # SQL's time and randomness must come from the program, so that a step can be repeated.
         add_functions(self, partial(noting_results, session))
-        # No attribute shows these two, yet states must differ by them.
+        # Record these two options for comparing states, since no attribute exposes them.
         session.settings["detect_types"] = options.get("detect_types", 0)
         session.settings["timeout"] = options.get("timeout")
         release(self, must_commit=False)  # notes the transaction that autocommit=False begins
 
     @override
     def __call__(self, sql: str, /) -> Any:
-        """Compile a statement. Every cursor asks for that, even one that bypasses the file.
+        """Compile a statement, but end the check if it has bypassed `perform` and `muted`.
 
-        So this is where to refuse a statement that has come through neither `perform` nor `muted`.
+        Every cursor calls this method, even a plain `sqlite3.Cursor`, which would ignore the file.
         """
         if sql == BARRIER_QUERY:  # the guard against real writes asks which files are open
             return muted(self, partial(super().__call__, sql))
@@ -169,10 +171,10 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
 
     @override
     def __setattr__(self, name: str, value: Any) -> None:
-        """Two attributes of a connection commit or begin a transaction when they are set.
+        """Set an attribute, and update the file if that commits or begins a transaction.
 
-        C code would do so without the file. `isolation_level = None` commits. From Python 3.12,
-        `autocommit = True` commits if a transaction is open, and False begins one if none is.
+        `isolation_level = None` commits. From Python 3.12, `autocommit = True` commits an open
+        transaction, and `autocommit = False` begins one if none is open.
         """
         assign = partial(super().__setattr__, name, value)
         if name == "isolation_level" and value is None:
@@ -194,7 +196,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
     @override
     def __exit__(self, kind: Any, *_: Any) -> Any:
         """Commit, or roll back after an error. The inherited method would not store the file."""
-        if RUNNING.effects is None:  # a discarded copy is being freed
+        if RUNNING.effects is None:  # the checker is freeing a discarded copy of the program
             return
         try:
             (Connection.commit if kind is None else Connection.rollback)(self)
@@ -204,10 +206,11 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
 
     @override
     def close(self) -> None:
-        """SQLite puts the closing off, with all locks, while a cursor has rows left."""
+        """Close the connection. As in SQLite, its locks remain while a cursor has rows left."""
         require_thread(self)
         session = self._session
-        # Such a write commits when its cursor ends, but a closed database can no longer be stored.
+        # An unfinished write with RETURNING commits when its cursor ends, but a closed database can
+        # no longer be stored.
         is_writing_alone = not session.is_closed and is_writing(session) and not self.in_transaction
         if is_writing_alone and session.is_running():
             refuse_sql("closes a connection amid a RETURNING", "fetch all its rows first")
@@ -222,12 +225,12 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         return not self._session.is_closed and self._session.held_lock() != READING
 
     def _busy_timeout(self) -> float:
-        """Return for how many seconds. This takes a query, so ask only on meeting a lock."""
+        """Return how many seconds SQLite waits for a lock. This runs a query, so call it rarely."""
         return pragma(self, "busy_timeout") / 1000
 
     @override
     def serialize(self, *, name: str = "main") -> bytes:
-        """Count as a query, so that the latest commits of other connections are loaded first."""
+        """Return the database's bytes, after loading the latest commits of other connections."""
         require_usable(self)
         image = perform(self, Plan("SELECT", READING), (), partial(super().serialize, name=name))
         # The header must show the file's journal format, not that of the database in memory.
@@ -240,27 +243,30 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
 
     @override
     def deserialize(self, *arguments: Any, **options: Any) -> NoReturn:
-        """End the check: it would replace the database in memory, apart from its file."""
+        """End the check: this method would replace the database in memory, but not its file."""
         refuse_real("deserialize()")
 
     @property
     @override
     def total_changes(self) -> int:
-        """This count only grows. As a `Detail`, it stays out of states until it is needed."""
+        """The number of rows changed. It only grows, so states omit it until a program reads it."""
         return Detail(self._session.clock, super().total_changes).read()
 
 
 class MemoryConnection(Shortcuts, ShowsContents, sqlite3.Connection):
-    """A connection without a file, such as ":memory:". It needs only its thread and its clock."""
+    """A connection without a file, such as ":memory:".
 
-    _stored_label = ""  # in traces, as for any class of the standard library
+    Only its thread check, its clock and its random numbers are simulated.
+    """
+
+    _stored_label = ""  # traces label it like a class of the standard library
 
     def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
         options = with_owner(self, arguments, options)
         if match := SHARED_MEMORY.match(name := os.fsdecode(database)):
-            # The whole process would share it: all programs, and all copies of each.
-            # So the name gets the address of `life`, a token for this copy until it crashes.
-            # Holding the token keeps that address from being used again.
+            # All programs in this process, and all their copies, would share a database of this
+            # name. So add the address of `life`, a token for this copy until it crashes. Holding
+            # the token keeps that address from being reused.
             self._life = own_disk().life
             database = name.replace("?", f"-{object.__hash__(self._life)}?", 1)
             if match[1] == ":memory:":  # with the suffix, that name would mean a file
@@ -283,7 +289,7 @@ class MemoryCursor(sqlite3.Cursor):
 
 
 class Cursor(sqlite3.Cursor):
-    """Reads each row only on demand, as in `sqlite3`, and holds a lock until the last one."""
+    """A cursor of a `Connection`. It reads rows lazily, and holds a lock until the last row."""
 
     _progress: Progress | None = None  # set while it has rows left, and is in `disk.cursors`
     _total: int | None = None  # the rows that `executemany` has changed
@@ -295,7 +301,7 @@ class Cursor(sqlite3.Cursor):
         reset(self)
         plan = Plan(sql)
         if plan.word == "PRAGMA":
-            # One about files is carried out by us, and becomes a query for its result.
+            # We carry out a pragma about files ourselves, and replace it by a query for its result.
             sql = answer_pragma(connection, plan.sql)
         elif plan.word in ("ATTACH", "VACUUM") and re.match(NAMES_ANOTHER_FILE, plan.sql):
             refuse_sql(f"names another file in {plan.word}", "connect to it, or use backup()")
@@ -303,7 +309,7 @@ class Cursor(sqlite3.Cursor):
         begin_implicitly(connection, plan)
 
         def start() -> None:
-            """Run it in memory. If rows are left, list the cursor, so that others see its lock."""
+            """Run the statement. If rows are left, register the cursor so that its lock is seen."""
             BaseCursor.execute(self, sql, parameters)
             if has_rows_left(self) and connection._session.is_running():
                 self._progress = Progress(connection, plan, parameters)
@@ -314,7 +320,10 @@ class Cursor(sqlite3.Cursor):
 
     @override
     def executemany(self, sql: str, parameters: Any, /) -> Any:
-        """Outside a transaction, each row commits. The iterator may fail, or use the database."""
+        """Run a statement for each row of parameters. Outside a transaction, each row commits.
+
+        Rows are read lazily, since their iterator may fail or use the database.
+        """
         connection: Any = self.connection
         reset(self)
         plan = None
@@ -372,7 +381,7 @@ class Cursor(sqlite3.Cursor):
         size = self.arraysize if size is None else size
         if size > 0:
             return [*islice(rows_of(self), size)]
-        # Whether such a size means all rows or none depends on the release of Python.
+        # Whether a size below 1 means all rows or none depends on the release of Python.
         return list(fetch(self, partial(super().fetchmany, size)))
 
     @override
@@ -404,7 +413,10 @@ class Cursor(sqlite3.Cursor):
 
 
 def has_rows_left(cursor: Cursor) -> bool:
-    """`sqlite3` stays one row ahead, and drops its statement at the end. No attribute shows it."""
+    """Return whether the cursor has rows left, which no attribute shows.
+
+    `sqlite3` reads one row ahead, and drops its reference to the statement after the last row.
+    """
     return any(type(part).__name__ == "Statement" for part in gc.get_referents(cursor))
 
 
@@ -423,7 +435,11 @@ def noting_rows(rows: Iterable[Any], taken: list[object]) -> Iterator[Any]:
 
 
 def wait_to_commit(cursor: Cursor) -> None:
-    """Let aiosqlite wait for readers before a RETURNING ends, which could not be tried again."""
+    """Raise "BUSY" early if readers would block the commit of an unfinished RETURNING statement.
+
+    This applies only to aiosqlite, whose call can be retried now, but not once the statement has
+    ended.
+    """
     connection: Any = cursor.connection
     if cursor._progress is None or not cursor._progress.writes or not can_wait():
         return
@@ -457,7 +473,7 @@ def finish(cursor: Cursor) -> None:
 
 
 def abandon(cursor: Cursor) -> None:
-    """Note that a statement was given up. `sqlite3` then ignores a commit that fails."""
+    """Call `finish` for an abandoned statement, and ignore a failed commit, as `sqlite3` does."""
     with suppress(sqlite3.OperationalError):
         finish(cursor)
 
@@ -475,7 +491,7 @@ def reset(cursor: Cursor) -> None:
 
 
 def after_statement(connection: Connection) -> None:
-    """Do the commit or the closing that unfinished statements have put off, if none is left."""
+    """Commit or finish closing, if that was postponed for statements that have now all ended."""
     session = connection._session
     if not session.is_running():
         return
@@ -486,7 +502,7 @@ def after_statement(connection: Connection) -> None:
     elif session.unfinished():
         set_lock(connection, session.lock)  # closed, but other connections still meet its lock
     else:
-        session.kept_lock = UNLOCKED  # that of `locking_mode = EXCLUSIVE`
+        session.kept_lock = UNLOCKED  # the lock kept by `locking_mode = EXCLUSIVE`
         set_lock(connection, UNLOCKED)
         session.leave_log()  # the last user copies the write-ahead log into the main file
 
@@ -506,9 +522,10 @@ def end_transaction(connection: Connection, sql: str, action: Callable[[], None]
 
 
 def acquire_for_backup(connection: Connection, lock: int) -> None:
-    """`backup` never fails on a lock, but waits for ever, even for its own connection's write.
+    """Get a lock for `backup`, or end the check if the real `backup` would wait forever.
 
-    Nothing could free the lock during that wait, so the check ends, unless the call can be retried.
+    `backup` never fails on a lock, but waits, even for its own connection's write. Nothing could
+    free the lock meanwhile. Only aiosqlite gets "BUSY" instead, since its call can be retried.
     """
     try:
         if connection._session.lock >= WRITING:
@@ -529,7 +546,7 @@ def require_thread(connection: Any) -> None:
 
 
 def require_usable(connection: Any) -> None:
-    """Raise in the wrong thread, or if it is closed. One from before a crash counts as closed."""
+    """Raise if the connection is another thread's, is closed, or dates from before a crash."""
     require_thread(connection)
     if isinstance(connection, Connection):
         session = connection._session
@@ -560,10 +577,10 @@ def in_own_thread(base: type, name: str) -> Callable[..., Any]:
 
 
 def recording(name: str) -> Callable[..., Any]:
-    """Return a version of a setter, such as `create_function`, that keeps its arguments.
+    """Return a version of a setter, such as `create_function`, that records its arguments.
 
-    SQLite does not show these settings, yet states must differ by them. The key has the call's
-    strings and numbers, so defining the same SQL function again replaces the earlier record.
+    SQLite does not expose these settings, yet comparing states needs them. The record's key has the
+    call's strings and numbers, so redefining an SQL function replaces the earlier record.
     """
 
     def method(connection: Connection, /, *arguments: Any, **options: Any) -> Any:
@@ -592,7 +609,10 @@ def unless_muted(session: Session, callback: Callable[..., object]) -> Callable[
 
 
 def noting_results(session: Session, function: Callable[..., object]) -> Callable[..., object]:
-    """Wrap an SQL function. Its results may be in rows that are not yet fetched or committed."""
+    """Wrap an SQL function so that its results are recorded in `session.results`.
+
+    They are part of the state, since they may be in rows that are not yet fetched or committed.
+    """
 
     def call(*arguments: object) -> object:
         result = function(*arguments)
@@ -616,7 +636,7 @@ for checked in (*EXECUTORS, "fetchone", "fetchmany", "fetchall", "__next__", "cl
 
 @calls.replaces("connect", module=sqlite3)
 def connect(database: Any, *arguments: Any, **options: Any) -> Any:
-    """Stand for `sqlite3.connect`: use our class for a file or for memory, under any `factory`."""
+    """Replace `sqlite3.connect`: return one of our connections, combined with any `factory`."""
     if arguments and sys.version_info >= (3, 15):  # as the real function does from then on
         raise TypeError("connect() takes at most 1 positional argument")
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
@@ -627,10 +647,10 @@ def connect(database: Any, *arguments: Any, **options: Any) -> Any:
 def with_owner(
     connection: Shortcuts, arguments: tuple[object, ...], options: dict[str, Any]
 ) -> dict[str, Any]:
-    """Take over `check_same_thread`, and return all of a constructor's options by name.
+    """Give the connection an `Owner` if it checks threads, and return all its options by name.
 
-    Executor jobs get no real thread here. An `Owner` remembers the simulated one, and raises in
-    others.
+    Executor jobs get no real thread here, so `sqlite3`'s own `check_same_thread` is turned off. The
+    `Owner` remembers the simulated thread, and raises in other threads.
     """
     options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     if options.get("check_same_thread", True):
@@ -644,7 +664,8 @@ def combined(factory: Any, own: type) -> Any:
     if factory in (Base, BaseCursor):
         return own
     if not isinstance(factory, type):
-        if own in (MemoryConnection, MemoryCursor):  # it cannot bypass a file
+        # There is no file that the factory could bypass.
+        if own in (MemoryConnection, MemoryCursor):
             return factory
         refuse_real("SQLite with a factory that is no class")
     return factory if issubclass(factory, own) else type(factory.__name__, (factory, own), {})
@@ -654,24 +675,24 @@ def combined(factory: Any, own: type) -> Any:
 
 
 def read_connection(connection: Connection) -> Iterable[object]:
-    """Yield the parts by which states compare a connection: what may affect later statements.
+    """Yield the values by which two connections are compared: all that may affect later statements.
 
-    Its data is covered by the file and the statements of the open transaction. ValueError tells the
-    checker that the connection cannot be read.
+    The rows are covered by the file and the statements of the open transaction. ValueError tells
+    the checker that the connection cannot be compared.
     """
     session = connection._session
-    # The attributes of a program's subclass, and then what can block others even after `close`.
+    # Yield a subclass's attributes, and the locks and log, which matter even after `close`.
     yield {name: part for name, part in vars(connection).items() if part is not session}
     yield from (session.lock, session.kept_lock, session.log)
     if session.is_closed:
         return
     if session.is_unreadable:
         raise ValueError("an attached database is not compared")
-    # `life` tells a connection from before a crash. The path omits the checker's working folder.
+    # `life` differs after a crash. `portable` removes the checker's working folder from the path.
     yield from (session.life, session.inode, portable(session.path))
     yield from (session.options, session.settings, tuple(session.transaction))
-    # Which commit it sees matters only under a lock, or if the program asks about changes.
-    # Otherwise it loads the latest one before it reads.
+    # Which commit the connection sees matters only under a lock, or if the program reads
+    # `data_version`. Otherwise the connection loads the latest commit before it reads.
     if session.held_lock() or "data_version" in session.settings:
         yield session.loaded, session.is_outdated(), session.blocks_checkpoint(), session.needs_log
     yield session.has_temporaries and image_of(connection, "temp")  # no file holds temporary tables
@@ -683,7 +704,7 @@ def read_connection(connection: Connection) -> Iterable[object]:
 
 
 def read_cursor(cursor: Cursor) -> Iterable[object]:
-    """Return the parts by which states compare a cursor, among them its progress."""
+    """Return the values by which two cursors are compared, including their progress."""
     names = ("connection", "description", "rowcount", "lastrowid", "arraysize", "row_factory")
     return dict(vars(cursor)), *(getattr(cursor, name) for name in names)
 

@@ -1,7 +1,9 @@
-"""Notice a statement that decides by a date, as `WHERE expires < ?` does.
+"""Detect an SQL statement whose result depends on a date, such as `WHERE expires < ?`.
 
-SQLite compares in C, where `time/decisions.py` cannot see it. So this looks at the statement's text
-and at the data: does it use a column that holds dates for more than to select or assign it?
+A program's simulated clock can be coarse, so the checker warns if a date decides something. But
+SQLite compares in C, where `time/decisions.py` cannot see it. So this module guesses from the
+statement's text and the data. It flags a statement that uses a column of dates other than by
+selecting or assigning it.
 """
 
 from __future__ import annotations
@@ -16,7 +18,8 @@ from roamcheck.programs.runtime.time.dates import is_date
 from roamcheck.programs.runtime.time.decisions import WATCH
 
 Query = Callable[[str], list[Any]]
-# A column that is only selected or assigned stands before all of these.
+# Matches where a statement may begin to compare or compute. Columns that are only selected or
+# assigned come before the first match.
 DECIDING = re.compile(
     r"(?i)\b(WHERE|ORDER|GROUP|HAVING|ON|CASE|DISTINCT)\b|\w+\W?\s*[-<>]"
     r"|\b(min|max|substr|date|time|datetime|julianday|unixepoch|strftime)\s*\("
@@ -27,12 +30,12 @@ COLUMNS = (
 
 
 def watch_statement(sql: object, query: Query) -> None:
-    """Report a decision by a date, if the step is being watched for one."""
+    """If the current step is being watched, tell the watcher when `sql` depends on a date."""
     if (watch := WATCH.value) is None or not isinstance(sql, str):
         return
     try:
         is_decision = decides_by_date(sql, query)
-    except sqlite3.Error:  # such as the refusal of an authorizer; the warning is the safe side
+    except sqlite3.Error:  # e.g. an authorizer refused our query; warn to be safe
         is_decision = True
     if is_decision:
         watch.note(sys._getframe())

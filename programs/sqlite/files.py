@@ -1,21 +1,23 @@
-"""The files of an SQLite database, and the locks between the connections of one program.
+"""Simulate the files of an SQLite database, and the locks between a program's connections.
 
-Many connections may be `READING`, and one of them `WRITING`. A commit needs `EXCLUSIVE`, which
-allows no reader, unless the database has a write-ahead log.
+Each connection has a `Session`. Its *rivals* are the other connections to the same file, and an
+*image* is the bytes of a whole database. Many connections may be `READING`, and one of them
+`WRITING`. A commit needs `EXCLUSIVE`, which allows no reader, unless there is a write-ahead log.
 
-In WAL mode, commits go to the "-wal" file, and only a *checkpoint* brings them to the main file. So
-a copy of the main file alone is out of date. A real log is a list of pages, with which no state
-would recur. Ours has the latest image, and a checksum of the main file that it belongs to.
+In WAL mode, commits go to the "-wal" file, and only a *checkpoint* brings them to the main file. A
+real log is a growing list of pages, so the checker would never see the same state twice. Our log
+holds only the latest image, and a checksum of its main file.
 
 Invariants:
 
 * Files hold only committed data, and a commit is one call of `Disk.store`.
-* `disk.transactions` lists the connections that hold a lock, except through an unfinished query.
-  That lock ends when its cursor is freed, so it is looked up in the weak set `disk.cursors`.
+* `disk.transactions` lists the connections that hold a lock, except through an unfinished query. A
+  query's lock ends when its cursor is freed, so it is looked up in the weak set `disk.cursors`.
 
-An inode's `data` is None while it is an unchanged real file. A crash may be tried before or after
-each `lasting` block, but not within `housekeeping`, which saves nothing new. `raise_error` gives
-the program an error of SQLite, whereas `refuse_sql` and `refuse_real` end the check.
+An inode's `data` is None while it is an unchanged real file. The checker may crash the program
+before or after each `lasting` block, but not within `housekeeping`, which saves nothing new.
+`raise_error` gives the program an SQLite error, whereas `refuse_sql` and `refuse_real` end the
+check.
 """
 
 from __future__ import annotations
@@ -38,12 +40,14 @@ from roamcheck.programs.runtime.refusals import stop
 
 UNLOCKED, READING, WRITING, EXCLUSIVE = range(4)
 MAGIC = b"SQLite format 3\0"
-# Of a file's header: the bytes that say whether it has a write-ahead log, and three counters.
+# Positions in a database's header: FORMAT says whether it has a write-ahead log, and COUNTERS are
+# three numbers that change with commits.
 FORMAT = slice(18, 20)
 JOURNALED, LOGGED = b"\1\1", b"\2\2"
 COUNTERS = (slice(24, 28), slice(40, 44), slice(92, 96))
 CHECKSUM_SIZE = 4
-# A program may leave a connection unclosed at each request. States count these only so far.
+# States compare a log's user count only up to this value, since a program may leak a connection at
+# each request.
 MAX_COMPARED_USERS = 3
 SMALL_LOG = "the write-ahead log of {} stays too small for an automatic checkpoint"
 CLOSE_FIRST = "close its connections first"
@@ -57,7 +61,7 @@ class Log:
         self.main = main
         self.file = file
         self.image = file.read()[:-CHECKSUM_SIZE] or main.data  # None: that of the real main file
-        self.written = main.data, file.data  # as SQLite has left them
+        self.written = main.data, file.data  # the contents that SQLite last gave both files
         self.users = 0  # a dropped connection counts, as only the garbage collector closes it
         self.commits = 0  # by this count, a reader notices that it is out of date
         self.is_checkpointed = not file.size()  # whether the main file has all commits
@@ -78,12 +82,12 @@ class Log:
 
 
 class Session:
-    """The link between a connection and its file."""
+    """The checker's state for one connection: its file, its locks, its log and its settings."""
 
     def __init__(self, disk: Disk, inode: Inode, path: str, options: dict[str, str]) -> None:
         self.life = disk.life  # a token, which the disk replaces at each crash
-        # The clock leads to the verdict's assumptions. The disk's unfinished cursors and its logs
-        # are kept here because a property may run a query, when no disk is the running one.
+        # The clock gives access to the verdict's assumptions. The disk's cursors and logs are kept
+        # here because a property may run a query, and `running_disk()` is None then.
         self.clock = disk.clock
         self.cursors = disk.cursors
         self.logs = disk.logs
@@ -93,25 +97,28 @@ class Session:
         self.is_closed = False
         self.loaded: bytes | None = b""  # the committed image when it was last loaded or stored
         self.lock = UNLOCKED  # of its transaction
-        self.kept_lock = UNLOCKED  # beyond that, with `locking_mode = EXCLUSIVE`
+        self.kept_lock = UNLOCKED  # kept between transactions with `locking_mode = EXCLUSIVE`
         self.log: Log | None = None
         self.began_at = 0  # the commits in the log when it began to read
-        self.seen_commits = 0  # these, and its own since
-        self.needs_log = False  # whether the main file lacked some of these
-        # What SQLite does not show is compared by the calls that have led to it.
+        self.seen_commits = 0  # `began_at`, plus this connection's own commits since
+        self.needs_log = False  # whether the main file lacked some of the commits seen
+        # The open transaction's statements, by which states are compared: SQLite hides its data.
         self.transaction: list[tuple[Any, ...]] = []
-        # Whether it has written pages, which makes a commit even if the image ends up the same.
+        # Whether the transaction has written pages. If so, it commits even with an unchanged image.
         self.has_rewritten = False
         self.savepoints: list[str | None] = []  # None stands for BEGIN
         self.settings: dict[object, Any] = {}  # pragmas, options and callbacks that were set
         self.results: list[object] = []  # of the SQL functions that the running statement called
         self.is_performing = False  # whether a statement may run now
-        self.is_muted = False  # whether that is one of ours, which callbacks must not see
+        self.is_muted = False  # whether the statement is ours, which callbacks must not see
         self.has_temporaries = False  # whether it may have temporary tables, which no file holds
         self.is_unreadable = False  # whether it has attached a database, which is not compared
 
     def is_running(self) -> bool:
-        """Return False in a property, after a crash, and for a discarded copy of the program."""
+        """Return whether the program that opened this connection is taking a step now.
+
+        It is not while a property is evaluated, after a crash, or if this copy was discarded.
+        """
         disk = running_disk()
         return disk is not None and disk.life is self.life
 
@@ -130,7 +137,7 @@ class Session:
         return LOGGED if self.inode.read(FORMAT.start, len(LOGGED)) == LOGGED else JOURNALED
 
     def committed(self) -> bytes | None:
-        """Return the latest image, or None for that of an unchanged real file."""
+        """Return the latest committed image, or None if the database is an unchanged real file."""
         if self.has_option("immutable"):  # with this option, SQLite ignores the log
             return self.inode.data
         return next((log.image for log in self.logs if log.main is self.inode), self.inode.data)
@@ -146,8 +153,8 @@ class Session:
     def store(self, image: bytes) -> None:
         """Commit an image, unless the transaction has written no page.
 
-        Without a log it replaces the main file. With one it goes there, which outdates other
-        readers.
+        Without a log, the image replaces the main file. Otherwise it goes to the log, which makes
+        other readers outdated.
         """
         is_same = image == (self.inode.read() if self.loaded is None else self.loaded)
         if is_same and not self.has_rewritten:
@@ -165,8 +172,9 @@ class Session:
             self.seen_commits = self.log.commits
             self.needs_log = True
             self.log.write(self.log.file, image + checksum(self.inode))
-        # SQLite makes a checkpoint when the log has so many pages. Ours counts none, so only
-        # "always" and "never" are exact. Otherwise the verdict says that the limit is not reached.
+        # SQLite makes a checkpoint when the log has `pages` pages. Our log counts no pages, so only
+        # 1 (always) and 0 (never) are exact. Otherwise the verdict assumes that the log stays
+        # smaller.
         pages = self.settings.get("wal_autocheckpoint")
         if pages == "1":
             self.checkpoint(self.log)
@@ -174,11 +182,14 @@ class Session:
             self.clock.precision.assume(self.clock.name, SMALL_LOG)
 
     def require_intact(self) -> None:
-        """Refuse files that have changed behind SQLite's back: it would mix old and new pages."""
+        """End the check if the program has overwritten a file that SQLite is using.
+
+        The real SQLite would mix old and new pages.
+        """
         if self.log is not None:
             is_changed = self.log.is_overwritten()
         else:
-            # An idle connection loads the file anew, unless it was promised that it never changes.
+            # A connection without a lock reloads the file, unless it was opened as immutable.
             trusts_cache = self.held_lock() or (self.has_option("immutable") and self.loaded != b"")
             is_changed = bool(trusts_cache) and self.loaded != self.inode.data
         if is_changed:
@@ -236,9 +247,9 @@ class Session:
 
     @housekeeping
     def checkpoint(self, log: Log) -> None:
-        """Bring the main file up to date, unless a reader has begun before the last commit.
+        """Copy the log's image to the main file, unless a reader began before the last commit.
 
-        SQLite would then copy some of the pages, which promises nothing of the main file alone.
+        SQLite would then copy only some pages, so a program cannot rely on the main file anyway.
         """
         if not any(rival.blocks_checkpoint() for rival in self.rivals()):
             log.write(log.main, log.image)
@@ -258,7 +269,10 @@ class Session:
         return self.lock or max((each.lock for each in self.unfinished()), default=UNLOCKED)
 
     def rivals(self) -> Iterator[Session]:
-        """Yield the rivals that hold a lock, some more than once. A property meets none."""
+        """Yield the other sessions that hold a lock on this file, some more than once.
+
+        Yields nothing while a property is evaluated.
+        """
         if (disk := running_disk()) is None:
             return
         readers = [cursor.connection for cursor in disk.cursors if cursor._progress.lock]
@@ -278,11 +292,9 @@ class Session:
         return self.log is None and bool(self.rival_lock())
 
     def require_lock(self, lock: int) -> None:
-        """Raise SQLite's own error unless this connection can have a lock.
+        """Raise SQLite's own error unless this connection can have `lock`. The caller records it.
 
         SQLite would wait, but the program cannot free a lock meanwhile, so this fails at once.
-
-        This only tests; the caller records the lock.
         """
         # With these options of a URI, a conflict follows other rules than those modelled here.
         for rival in self.rivals():
@@ -350,12 +362,15 @@ def create_file(path: str) -> Inode:
 
 
 def checksum(inode: Inode) -> bytes:
-    """Leave out the header of 100 bytes, in which SQLite notes its own version."""
+    """Return the CRC-32 of a database file, without the header, which has SQLite's version."""
     return crc32(inode.read(100)).to_bytes(CHECKSUM_SIZE)
 
 
 def with_header(data: bytes, format: bytes) -> bytes:
-    """Set the format, and reset the counters, with which no state would ever recur."""
+    """Return a database's bytes with `format` in the header, and the header's counters reset.
+
+    The counters only grow, so they would keep any state from recurring.
+    """
     if not data.startswith(MAGIC):
         return data
     image = bytearray(data)
@@ -367,7 +382,8 @@ def with_header(data: bytes, format: bytes) -> bytes:
 
 def raise_error(code: str, text: str = "database is locked") -> NoReturn:
     """Raise an error like SQLite's own, whose code a program may test: "BUSY" is SQLITE_BUSY."""
-    raise sqlite_error(code, text)  # in a variable, it would keep the callers' cursors in a cycle
+    # No variable holds the error, since that reference cycle would keep the callers' cursors alive.
+    raise sqlite_error(code, text)
 
 
 def sqlite_error(code: str, text: str) -> sqlite3.OperationalError:

@@ -1,9 +1,8 @@
-"""SQL's clock and random numbers, which SQLite would take from the real machine.
+"""Make SQLite's date and random functions use the checked program's simulated clock and entropy.
 
-A column with `DEFAULT CURRENT_TIMESTAMP` would otherwise differ each time that a step is run.
-
-So they are overridden by Python functions. During a step, `datetime.now` and `os.urandom` give the
-program's own time and repeatable bytes.
+The checker may run a step many times, and needs the same result each time. A column with `DEFAULT
+CURRENT_TIMESTAMP` would break that. So Python functions override the built-in ones. They call
+`datetime.now` and `os.urandom`, which are simulated during a step.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from roamcheck.nodes.support.redirection import unredirected
 
 Function = Callable[..., Any]
 CONNECT = unredirected(sqlite3.connect)
-# How many arguments come before the time. Without that one, it is now.
+# The position of each function's time argument. If that argument is missing, it means "now".
 DATE_FUNCTIONS = dict.fromkeys(("date", "time", "datetime", "julianday", "unixepoch"), 0)
 DATE_FUNCTIONS["strftime"] = 1
 KEYWORDS = {"current_date": "date", "current_time": "time", "current_timestamp": "datetime"}
@@ -52,11 +51,11 @@ def random_integer() -> int:
 
 
 def add_functions(connection: sqlite3.Connection, wrap: Callable[[Function], Function]) -> None:
-    """Override the built-in functions of time and chance on a new connection, each in `wrap`.
+    """Override SQLite's date and random functions on a new connection.
 
-    This bypasses the subclass's `create_function`, which would record each in the state.
-
-    `wrap` lets the caller note the results. An argument count of -1 allows any number.
+    Each replacement is passed through `wrap`, so that the caller can record its results. This
+    bypasses the subclass's `create_function`, which would add each function to the compared state.
+    An argument count of -1 allows any number.
     """
     create = partial(sqlite3.Connection.create_function, connection)
     for name in DATE_FUNCTIONS:  # an index or a constraint may use these

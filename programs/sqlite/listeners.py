@@ -1,9 +1,9 @@
-"""A listener that a step puts on a class of SQLAlchemy belongs to that program.
+"""Keep the SQLAlchemy event listeners of each checked program apart from those of the others.
 
 After `event.listen(Engine, "connect", ...)`, every engine of the process calls the listener. But
-SQLAlchemy is sealed, so its tables of listeners are shared by all programs, and by all copies of
-each. So a program's listeners are swapped like its globals: added before each step, and removed
-after it. The same goes for mapped classes, their attributes and tables, which are shared too.
+all programs, and all copies of each, run in one process and share SQLAlchemy's listener tables. So
+a program's listeners are added before each of its steps, and removed afterwards. This applies to
+listeners on shared targets: classes, mapped attributes and tables.
 
 A *key* is SQLAlchemy's `_EventKey`: a target, the name of an event, and the listener.
 """
@@ -35,7 +35,7 @@ class Listener(NamedTuple):
     key: Any
     arguments: tuple[Any, ...]
     options: dict[str, Any]
-    state: tuple[object, ...]  # what tells it from others; a key would count as unreadable
+    state: tuple[object, ...]  # the values by which states compare it; a key is not comparable
 
 
 class Listeners(Global):
@@ -88,7 +88,7 @@ class Listeners(Global):
 
 
 def as_real(method: Callable[..., object], /, *arguments: Any, **options: Any) -> None:
-    """Call a method of a key outside the step, where its stub passes the call on."""
+    """Call SQLAlchemy's real `listen` or `remove`, by hiding the current step from our stub."""
     previous = CURRENT.set(None)
     try:
         method(*arguments, **options)
@@ -120,7 +120,7 @@ def own_listeners() -> Listeners:
 
 def listen(_node: object, key: Any, /, *arguments: Any, **options: Any) -> None:
     if outside_caller() is not None and is_shared(key) and is_faithful():
-        # The guards swap the globals when they meet new code, which must not happen halfway.
+        # Run unguarded: on meeting new code, the guards would swap the listeners out halfway.
         handler_effects("listen").unguarded(own_listeners().listen, key, arguments, options)
     else:
         as_real(key.listen, *arguments, **options)

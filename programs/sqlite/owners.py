@@ -1,13 +1,13 @@
-"""`check_same_thread`: only the thread that has made a connection may use it.
+"""Simulate SQLite's `check_same_thread`: only the thread that opened a connection may use it.
 
-A program's loop and jobs all run in one real thread, so `sqlite3` itself would never object.
+A checked program's event loop and executor jobs all run in one real thread, so `sqlite3` itself
+would never object. The search normally tries both cases: two jobs of a pool share a thread, or they
+do not. But if the opening code tells threads apart, as with a `threading.local`, the thread that
+`thread_locals.py` has chosen for the job is used here too.
 
-Whether two jobs share a thread is a choice. If the code that opens a connection tells threads
-apart, as by a `threading.local`, `thread_locals.py` makes that choice, and it must hold here too.
-
-`RUNNING.job` is the current run of a job, or None in the loop. That run's `is_in_thread_of`
-records, for each `Owner`, whether it counts as being in that thread. A frame of `Role.PROGRAM` runs
-code under test, and beyond `Role.STEP` lies the checker.
+`RUNNING.job` is the running job, or None in the event loop. Its `is_in_thread_of` records, for each
+`Owner`, whether the job is in that owner's thread. A frame of `Role.PROGRAM` runs code under test,
+and the frames outside `Role.STEP` are the checker's.
 """
 
 from __future__ import annotations
@@ -42,7 +42,10 @@ class Owner:
             RUNNING.job.is_in_thread_of[self] = True
 
     def require_current(self) -> None:
-        """Raise as `sqlite3` does in another thread. Properties and finalizers are in none."""
+        """Raise ProgrammingError if the caller is in another thread, except outside a step.
+
+        So properties and finalizers may use any connection.
+        """
         disk = running_disk()
         if disk is None or disk.life is not self.life:
             return
@@ -57,8 +60,8 @@ class Owner:
             if not is_faithful() or (is_same_pool and running_worker() is self.worker):
                 return
             raise sqlite3.ProgrammingError(WRONG_THREAD)
-        # Another job of the pool may get the same thread or not. The search tries both, once per
-        # run.
+        # Another job of the pool may or may not get the owner's thread. The search tries both, and
+        # the job keeps the answer.
         if is_same_pool and run is not None and self not in run.is_in_thread_of:
             run.is_in_thread_of[self] = not may_happen("another thread", "same thread")
             if run.is_in_thread_of[self]:
@@ -82,14 +85,14 @@ def is_opened_per_thread(frame: FrameType | None) -> bool:
 
 
 def tells_threads_apart(frame: FrameType) -> bool:
-    """Look for a use of a thread's identity, or of a `threading.local` such as `self.local`."""
+    """Return whether a frame's code uses a thread's identity, or a `threading.local`."""
     names = frame.f_code.co_names
     variables = frame.f_locals
     values = [*variables.values(), *(frame.f_globals.get(name) for name in names)]
     if type(variables) is dict and frame.f_code.co_flags & CO_OPTIMIZED:
         variables.clear()  # before Python 3.13 it is a copy, which would keep the values alive
-    # Go one level deeper: to those attributes of each value, and of its classes, that the code
-    # names.
+    # Also look at the attributes that the code names, such as `self.local`, on each value and on
+    # its classes.
     for value in [*values]:
         for holder in (value, *type(value).__mro__[:-1]):
             attributes = own_dict(holder)

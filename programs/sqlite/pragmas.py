@@ -1,13 +1,14 @@
-"""The pragmas that concern a database's files, and that one in memory would answer wrongly.
+"""Answer the SQLite pragmas that concern a database's files, such as `journal_mode`.
 
-`catch_up` loads the latest commit into the connection's image, and `run` executes our own SQL on
-it, without locks. The `session` links it to the file: it has the locks, the image that was
-`loaded`, the write-ahead `log` if there is one, and the `settings` by which states are compared.
-Its `require_lock` only raises SQLite's error if that lock cannot be had, as when a rival is in the
-way.
+A checked program's connection really works on a copy in memory, which would answer them wrongly.
+`catch_up` loads the latest commit into that copy, and `run` executes our own SQL on it.
 
-`raise_error` gives the program an error, whereas `refuse_sql` ends the check. What is passed to
-`assume` is listed in the verdict.
+The connection's `session` has its locks, the write-ahead `log` if any, and the `settings` by which
+the checker compares states. `require_lock` takes no lock. It only raises SQLite's error if a
+*rival*, another connection to the file, is in the way.
+
+`raise_error` gives the program an error, whereas `refuse_sql` ends the check. A text passed to
+`assume` is listed among the verdict's assumptions.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from .statements import Mirror, catch_up, image_of, literal, run
 
 PRAGMA = re.compile(r"pragma\s*(?:(\w+)\s*\.\s*)?(\w+)\s*(?:[=(]\s*([-+\w]+))?")
 COMMENTS_AND_QUOTES = re.compile(r"""(?s)--[^\n]*|/\*.*?\*/|['"`\[\]]""")
-# With an argument, these only read, or change what the file holds.
+# Pragmas whose argument is no connection setting: they only read, or change the file's content.
 NO_SETTING = re.compile(r"\w+_(x?info|list|check)|user_version|application_id")
 JOURNAL_MODES = ("delete", "truncate", "persist", "memory", "wal", "off")
 WHOLE_COMMITS = "no crash of {} comes within a commit, although SQLite keeps no journal file"
@@ -40,12 +41,16 @@ FRAMES = "{} does not depend on how many pages a checkpoint counts"
 
 
 def answer_pragma(connection: Mirror, sql: str) -> str:
-    """Carry out a pragma about files, and return a query for its result. Return others as given."""
+    """Return the SQL to run in place of the pragma `sql`.
+
+    A pragma about files is carried out here, and replaced by a query that yields its result. Any
+    other pragma is returned unchanged.
+    """
     session = connection._session
     if (match := PRAGMA.match(COMMENTS_AND_QUOTES.sub(" ", sql).lower())) is None:
         return sql
     schema, name, value = match.groups()
-    if schema not in (None, "main"):  # not the file, so match none of the names below
+    if schema not in (None, "main"):  # another database, so make the name match no case below
         name = f"{schema}.{name}"
     if name == "journal_mode":
         return query([name], [journal_mode(connection, value)])
@@ -57,15 +62,15 @@ def answer_pragma(connection: Mirror, sql: str) -> str:
         return query([name], [session.settings.get(name, "normal")])
     if name == "database_list":
         return query(["seq", "name", "file"], [0, "main", session.path], *run(connection, sql)[1:])
-    if name == "schema_version":  # files do not keep it, so that states recur
+    if name == "schema_version":  # our files omit this counter, so that states can recur
         refuse_sql("uses PRAGMA schema_version", "use user_version")
     if NO_SETTING.fullmatch(match[2]) or name in ("data_version", "page_size", "encoding"):
         catch_up(connection)  # their answers come from the file's content
-    # Only its changes have a meaning. Once it is in the settings, `catch_up` counts it up.
+    # Only changes of `data_version` matter. Once it is in the settings, `catch_up` increments it.
     if name == "data_version":
         session.require_lock(READING)
         return query([name], [session.settings.setdefault(name, 1)])
-    # SQLite applies any other setting itself, but states must differ by it.
+    # SQLite applies any other setting itself. Record it, so that comparing states sees it.
     if value is not None and not NO_SETTING.fullmatch(match[2]):
         session.settings[name] = value
     if name == "mmap_size":  # a database in memory would return no row
@@ -91,7 +96,7 @@ def journal_mode(connection: Mirror, mode: str | None) -> str:
     has_written = session.lock >= WRITING and image_of(connection) != session.loaded
     if mode is None or mode not in JOURNAL_MODES or mode == old or has_written:
         return str(old)
-    if "wal" in (old, mode):  # this is in the file's header, and needs the file to itself
+    if "wal" in (old, mode):  # WAL mode is in the file's header, and needs exclusive access
         if connection.in_transaction or session.held_lock():
             way = "into" if mode == "wal" else "out of"
             raise_error("ERROR", f"cannot change {way} wal mode from within a transaction")
@@ -104,7 +109,7 @@ def journal_mode(connection: Mirror, mode: str | None) -> str:
         session.store(with_header(image_of(connection), LOGGED if mode == "wal" else JOURNALED))
     if mode in ("memory", "off"):  # a real crash within a commit could then corrupt the file
         session.clock.precision.assume(session.clock.name, WHOLE_COMMITS)
-    # The header shows "wal", and "delete" is the default. To record them would only add states.
+    # Do not record "wal", which the header shows, or the default "delete": that would add states.
     session.settings.pop("journal_mode", None)
     if mode not in ("wal", "delete"):
         session.settings["journal_mode"] = mode
@@ -112,10 +117,10 @@ def journal_mode(connection: Mirror, mode: str | None) -> str:
 
 
 def checkpoint(connection: Mirror, sql: str, mode: str | None) -> tuple[int, int, int]:
-    """Return whether a rival was in the way, the pages in the log, and those now in the file.
+    """Carry out `PRAGMA wal_checkpoint`, which copies the log into the main file.
 
-    This answers `PRAGMA wal_checkpoint`, which copies the log into the main file. SQLite rejects it
-    while the connection itself holds a lock, and counts -1 pages without a log.
+    Return whether another connection was in the way, the pages in the log, and the pages copied.
+    Both counts are -1 without a log. Raises SQLite's error if this connection holds a lock.
     """
     session = connection._session
     catch_up(connection)
@@ -127,11 +132,11 @@ def checkpoint(connection: Mirror, sql: str, mode: str | None) -> tuple[int, int
 
 
 def checkpoint_log(connection: Mirror, log: Log, mode: str | None) -> tuple[int, int, int]:
-    """Copy the log into the main file if readers allow it, and return the pragma's three numbers.
+    """Copy the log into the main file if readers allow it. Return (busy, log pages, copied pages).
 
-    The default mode never reports that it is busy. "full" does if it could not finish or a rival is
-    writing, and "restart" and "truncate" also while a rival reads from the log. Our log has no list
-    of pages, so those of the database are counted.
+    The default mode never reports busy. "full" does if it could not finish or another connection is
+    writing. "restart" and "truncate" also do while another connection reads from the log. Our log
+    has no list of pages, so the database's pages are counted.
     """
     session = connection._session
     if session.is_read_only():

@@ -1,24 +1,24 @@
-"""Runs a program's statement on its connection's database in memory, as if that were the file.
+"""Run a checked program's SQL on a database in memory, with the locks and commits of a real file.
 
-`prepare` loads the file if it has changed, and asks SQLite which locks the statement takes.
-`perform` takes them, runs the statement, and stores what it commits. Our own statements use `run`.
+`prepare` reloads the simulated file if it has changed, and asks SQLite which locks a statement
+needs. `perform` takes them, runs the statement, and stores what it commits. The checker's own
+statements use `run`. Outside a program's step, as while a property is evaluated, `is_running()` is
+False, and no file or lock changes.
 
-Outside a step, as in a property or a finalizer, no file and no lock changes.
+An *image* is the bytes of a database, and a *rival* is another connection to the same file. A
+connection's `session` has:
 
-A connection's `session` links it to the file:
-
-* `lock` is that of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. `held_lock()` also
-  counts its `unfinished()` statements, which have rows left. `kept_lock` outlasts the transaction,
-  if `locking_mode` is exclusive (`keeps_locks()`).
-* `require_lock` raises SQLite's error if a rival is in the way. A rival's read lock blocks a
+* `lock`, the lock of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. `held_lock()` also
+  counts `unfinished()` statements, which have rows left. `kept_lock` outlasts the transaction, if
+  `locking_mode` is exclusive.
+* `require_lock`, which raises SQLite's error if a rival is in the way. A rival's read lock blocks a
   commit, unless there is a write-ahead `log`.
-* `loaded` is the committed image that it last saw. `store` commits one, and `require_intact` ends
-  the check if the program has overwritten the file meanwhile.
-* `transaction` has the statements since then, and `results` what SQL functions such as `random()`
-  returned in the running one. States are compared by these, since SQLite hides uncommitted data.
-* `savepoints` has the open ones, with None for BEGIN. `is_running()` is False outside its steps.
+* `loaded`, the committed image that the connection last saw.
+* `transaction`, the uncommitted statements, and `results`, the values of SQL functions such as
+  `random()`. The checker compares states by these, since SQLite hides uncommitted data.
+* `savepoints`, the open savepoints, with None for BEGIN.
 
-`raise_error` gives the program an error of SQLite, whereas `refuse_sql` ends the check.
+`raise_error` gives the program an SQLite error, whereas `refuse_sql` ends the check.
 """
 
 from __future__ import annotations
@@ -73,8 +73,8 @@ class Plan:
         self.word: str = match[2].upper()  # the first keyword, or "" if there is no statement
         self.lock = lock  # on the file
         self.is_valid = True  # whether it compiles; `prepare` fills in this and the next three
-        self.uses_tables = False  # also temporary ones
-        self.writes = lock >= WRITING  # likewise
+        self.uses_tables = False  # whether it uses any table, even a temporary one
+        self.writes = lock >= WRITING  # whether it writes, even to a temporary table
         self.savepoint: str | None = None  # the name in SAVEPOINT, RELEASE or ROLLBACK TO
         self.begins_again = False  # as Python does after `commit()` with autocommit=False
 
@@ -86,16 +86,20 @@ class Plan:
         return max((n for n, name in enumerate(savepoints) if name == self.savepoint), default=-1)
 
     def commits(self, savepoints: list[str | None]) -> bool:
-        """Releasing the outermost savepoint commits too, unless BEGIN came before it."""
+        """Return whether this statement commits, given the open `savepoints`.
+
+        Releasing the outermost savepoint commits too, unless BEGIN came before it.
+        """
         if self.word == "RELEASE":
             return self.depth(savepoints) == 0
         return self.word in ("COMMIT", "END")
 
 
 class Progress:
-    """Stands in states for how far an unfinished statement has got, which SQLite does not show.
+    """A record of how far an unfinished statement has got, used to compare program states.
 
-    Its further rows follow from the statement, and from the data at the time of each fetch.
+    SQLite hides the statement's position. But its remaining rows follow from its SQL, and from the
+    data at the time of each fetch.
     """
 
     def __init__(self, connection: Mirror, plan: Plan, parameters: object) -> None:
@@ -103,13 +107,13 @@ class Progress:
         self.uses_tables = plan.uses_tables
         self.writes = plan.writes
         self.fetched = 0
-        # Nothing reads this but the comparison of states.
+        # `history` is read only when states are compared.
         self.history = [plan.sql, copied(parameters), data_of(connection)]
         self.history += connection._session.results
         self.meanwhile: dict[str, None] = {}  # the connection's statements since the last fetch
 
     def count_row(self, connection: Mirror) -> None:
-        """Note a fetch, and any change of the data since the last, which may affect later rows."""
+        """Count a fetched row, and record any change of the data since the previous fetch."""
         self.fetched += 1
         self.history += connection._session.results
         if self.meanwhile:
@@ -118,17 +122,17 @@ class Progress:
 
 
 def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
-    """Read a statement's locks off its bytecode, in which `Transaction` takes each.
+    """Return the `Plan` of a statement, with the lock that its EXPLAIN bytecode takes.
 
-    Its text would not tell: `CREATE TABLE IF NOT EXISTS` may only read, and an INSERT may go to a
-    temporary table.
+    The SQL text would not tell: `CREATE TABLE IF NOT EXISTS` may only read, and an INSERT may go to
+    a temporary table.
     """
     session = connection._session
     plan = Plan(sql)
     if not plan.word or plan.word == "EXPLAIN":
         catch_up(connection)
         return plan
-    # Outside a transaction, SQLite resets this setting after any statement, and so after ours.
+    # Outside a transaction, our EXPLAIN resets `defer_foreign_keys`, so restore it below.
     is_deferring = defers_foreign_keys(connection) and plan.word != "PRAGMA"
     if plan.word not in WITHOUT_SCHEMA:
         catch_up(connection)
@@ -168,7 +172,10 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
 
 
 def begin_implicitly(connection: Mirror, plan: Plan) -> None:
-    """Issue the BEGIN that Python puts before an INSERT or the like, even if that meets a lock."""
+    """Run the implicit BEGIN that Python puts before an INSERT, UPDATE, DELETE or REPLACE.
+
+    The transaction stays open even if that statement then meets a lock.
+    """
     level = connection.isolation_level
     is_due = level is not None and is_legacy(connection) and not connection.in_transaction
     if is_due and plan.is_valid and plan.word in CHANGING:
@@ -233,14 +240,14 @@ def acquire(connection: Mirror, plan: Plan) -> int:
 
 
 def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) -> None:
-    """Note a statement that has run. In states, it stands for the uncommitted data."""
+    """Record a statement that has run, so that states can be compared without uncommitted data."""
     session = connection._session
     for progress in session.unfinished():
         if session.lock and progress.uses_tables:  # SQLite unlocks only after the last statement
             progress.lock = READING
         if not plan.is_query():
             progress.meanwhile[plan.sql] = None
-    # A query changes nothing, and a loop may repeat it for ever.
+    # Do not record queries: they change nothing, and a loop may repeat them forever.
     if plan.writes or (is_done and not plan.is_query() and plan.word != "PRAGMA"):
         session.transaction.append((plan.sql, copied(parameters), *session.results))
     # Without a journal, the real outcome of undoing part of a transaction is undefined.
@@ -266,10 +273,10 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
 
 
 def release(connection: Mirror, must_commit: bool) -> None:
-    """Store what a transaction has left in memory, and give up its lock.
+    """End a transaction: store its data in the file, and give up its lock.
 
-    With `must_commit`, the transaction was a single statement, which a reader can still make fail.
-    The next statement then loads the file again, which undoes the write.
+    `must_commit` means that the transaction was a single statement, which raises "BUSY" if a reader
+    blocks the commit. The next statement then reloads the file, which undoes the write.
     """
     session = connection._session
     lock = session.lock
@@ -289,11 +296,11 @@ def release(connection: Mirror, must_commit: bool) -> None:
     if not session.is_commit_blocked():
         session.store(image_of(connection))
         session.has_rewritten = False
-        if connection.in_transaction:  # the next one, in which reading the image has taken a lock
+        if connection.in_transaction:  # restart the new transaction, which `image_of` has locked
             run(connection, "ROLLBACK")
             run(connection, "BEGIN")
     elif not session.held_lock():
-        session.loaded = NOT_STORED  # equals no image, which forces that load
+        session.loaded = NOT_STORED  # equals no image, so the next statement reloads the file
         if must_commit:
             raise_error("BUSY")
     elif must_commit:  # a load is impossible while its own queries are unfinished
@@ -344,7 +351,7 @@ def catch_up(connection: Mirror) -> None:
             source.backup(connection)
         except sqlite3.OperationalError:  # as after a change of the page size
             refuse_sql("uses a connection that cannot follow its file", "open a new one")
-    # That pragma must change with a rival's commit, but not when our own failed write is undone.
+    # `data_version` must change with a rival's commit, but not when a failed write is undone.
     if "data_version" in session.settings and session.loaded != NOT_STORED:
         session.settings["data_version"] += 1
     session.loaded = image
@@ -355,7 +362,7 @@ def image_of(connection: Mirror, name: str = "main") -> bytes:
     if not pragma(connection, f"{name}.page_count"):
         return b""
     image = muted(connection, partial(sqlite3.Connection.serialize, connection, name=name))
-    # Put in the file's journal format, and reset the counters, with which no state would recur.
+    # Set the file's journal format, and reset the header's counters so that states can recur.
     return with_header(image, connection._session.format())
 
 

@@ -1,14 +1,15 @@
-"""aiosqlite gives each connection a thread that serves a queue, and a program can have no thread.
+"""Let checked programs use aiosqlite, by replacing its threads with simulated jobs.
 
-So each call in that queue becomes a job, of a pool with one worker.
+aiosqlite gives each connection a thread that serves a queue of calls, but a checked program cannot
+have threads. So each call becomes a *job* in a pool with one worker. A job is a future that waits
+in `loop.jobs`, and the search may `run` it as a step whenever it `is_ready`.
 
-A statement that meets the lock of another connection would block its thread. To fail at once would
-be a false alarm in every service that opens a connection per request. So its job stays in the
-queue, and is tried again after each call of another connection.
+A real statement that meets another connection's lock blocks its thread. Failing at once would be a
+false alarm in every service that opens a connection per request. So the job stays in the queue, and
+is tried again after each call of another connection.
 
-A job is a future with a `call`. It waits in `loop.jobs`, and the search may `run` it as a step
-whenever it `is_ready`. The inherited `run` makes the call, and passes `finish` a `settle`, which is
-`partial(set_result, value)` or `partial(set_exception, error)`.
+The inherited `run` makes the call, and passes `finish` a `settle`, which is `partial(set_result,
+value)` or `partial(set_exception, error)`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.jobs import Job, Workers
 from roamcheck.programs.runtime.refusals import RUNNING
 
-BATCHES = ("executemany", "executescript")  # a failed attempt may have done a part
+BATCHES = ("executemany", "executescript")  # cannot be retried, as some rows may be done
 LOCK_WAITS = "aiosqlite in {} gives up waiting for a lock only if no other job can run"
 
 
@@ -39,7 +40,10 @@ class Statement(Job):
 
     @override
     def is_ready(self) -> bool:
-        """A call that waits for a lock gives up only after its timeout, if nothing else can run."""
+        """Return whether the search may run this job now.
+
+        A blocked job is run, and gives up, only after its timeout and if nothing else can run.
+        """
         if not self.is_blocked:
             return super().is_ready()
         others = (job for job in self.loop.jobs if not getattr(job, "is_blocked", False))
@@ -49,7 +53,7 @@ class Statement(Job):
     def run(self, may_sleep: bool = True) -> None:
         """Try the call. On its last try, it may not wait for a lock."""
         database = self.executor.database
-        # Only a connection to a file has that method. A job that runs while blocked is overdue.
+        # Only a connection to a file has `_may_wait`. A job that is still blocked has timed out.
         can_wait = hasattr(database, "_may_wait") and not self.is_blocked
         self.may_wait = can_wait and database._may_wait()
         # A batch cannot be tried twice, so it waits beforehand.
@@ -65,7 +69,10 @@ class Statement(Job):
         return getattr(getattr(self.call, "func", None), "__name__", "") in BATCHES
 
     def may_meet_lock(self, database: Any) -> bool:
-        """Any batch may meet another writer. One that commits may also meet a reader."""
+        """Return whether this `executemany` or `executescript` may meet another connection's lock.
+
+        A write lock always blocks it. A read lock blocks it only if it commits.
+        """
         call: Any = self.call
         is_autocommit = database.isolation_level is None and not database.in_transaction
         commits = is_autocommit or call.func.__name__ == "executescript"
@@ -77,8 +84,8 @@ class Statement(Job):
         self.assume(LOCK_WAITS)  # for the verdict to list
         self.is_blocked = True
         vars(self).pop("is_held", None)  # the mark of a running job, which would prevent a retry
-        # The timeout counts from the first wait. An empty context keeps the caller's out of the
-        # state.
+        # The timeout counts from the first wait. The empty `Context` keeps the caller's context
+        # variables out of the state.
         if self.timer is None:
             self.timer = self.loop.call_later(self.patience(), self.expire, context=Context())
 
@@ -101,7 +108,7 @@ class Statement(Job):
         for job in self.loop.jobs:
             vars(job).pop("is_blocked", None)
         if self.reply is not None and self.done():
-            # As the real thread would, through the loop.
+            # Reply through the loop, as the real thread would.
             self.loop.call_soon(self.answer, self.reply)
 
     def answer(self, reply: asyncio.Future[Any]) -> None:
@@ -127,7 +134,7 @@ class Worker(Workers):
         pass
 
     def is_running(self) -> bool:
-        """Return False for a finalizer that runs between the steps of this copy."""
+        """Return whether this worker's program is in a step, which a finalizer may not be."""
         return RUNNING.effects is not None and asyncio._get_running_loop() is self.loop
 
     def put_nowait(self, item: Any) -> None:
@@ -153,6 +160,7 @@ def init_connection(
 
 AIOSQLITE_STUBS: dict[str, Callable[..., Any]] = {
     "aiosqlite.core.Connection.__init__": init_connection,
-    # When a dropped connection is freed differs between copies. Last, as older releases lack it.
+    # Disable the finalizer, since its timing differs between copies of a program. This entry comes
+    # last, since older releases of aiosqlite lack the method.
     "aiosqlite.core.Connection.__del__": lambda node, connection: None,
 }

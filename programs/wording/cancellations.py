@@ -1,9 +1,11 @@
-"""Find out what has cancelled a task, which asyncio does not record.
+"""Find out what has cancelled an asyncio task, so that a trace can say so.
 
-`Task.cancel` is written in C, and is often called from there, so no trace event shows it. Instead,
-the tasks are looked at whenever the *agent* is about to change: the timer that has fired, or the
-user's line that runs. A callback inherits the agent that has scheduled it, and a task that is being
-cancelled passes its own on. So the children of a `TaskGroup` name the timeout around that group.
+asyncio does not record that, and `sys.settrace` cannot see `Task.cancel`, which is written in C. So
+this module tracks the current *agent*: the timer that has fired, or the user's line that is
+running. Before the agent changes, it is blamed for each new request to cancel a task.
+
+A callback inherits the agent that scheduled it, and a task that is being cancelled passes its agent
+on. So the children of a `TaskGroup` blame the timeout around that group.
 """
 
 from __future__ import annotations
@@ -25,7 +27,10 @@ class Agent(NamedTuple):
 
 
 class Cancellations:
-    """Watches one call of a program. Its tables are by the address of a task or handle."""
+    """Finds the cause of each cancellation during one step of a program.
+
+    Its dicts are keyed by the address of a task or of a callback's handle.
+    """
 
     def __init__(self, witness: Witness) -> None:
         self.names = {address(task): witness.names[id(task)] for task in witness.tasks}
@@ -67,7 +72,7 @@ class Cancellations:
         self.switch(self.inherited.get(address(handle)))
 
     def follow(self, frame: FrameType, event: str, argument: Any) -> None:
-        """Take an event of the user's code."""
+        """Update the current agent from a `sys.settrace` event in the user's code."""
         if not self.tasks:
             return
         task = asyncio.current_task(self.tasks[0].get_loop())
@@ -76,17 +81,20 @@ class Cancellations:
             self.switch(Agent(f"{line.function} at {line}", task))
         elif event == "exception" and not is_a(argument[1], asyncio.CancelledError):
             self.interrupted = None  # as when a timeout turns into a `TimeoutError`
-            if is_a(argument[1], BaseExceptionGroup):  # a `TaskGroup` may forget to withdraw it
+            if is_a(argument[1], BaseExceptionGroup):  # a `TaskGroup` may fail to `uncancel`
                 self.found.pop(address(task), None)
         elif event == "exception" and task is not None:
-            if not task.cancelling() and self.interrupted is None:  # only what it awaits is
+            if not task.cancelling() and self.interrupted is None:  # not cancelled itself
                 if self.agent is None or self.agent.task is task:
                     self.agent = Agent(f"awaiting a cancelled task or future at {line}")
                 self.found[address(task)] = self.agent
             self.interrupted = task
 
     def texts(self) -> Iterator[tuple[str, str]]:
-        """After the call, yield each cancelled task. A finished timeout leaves none."""
+        """Yield the name of each task that the step has cancelled, with "is cancelled by ...".
+
+        A task whose cancellation was withdrawn, as by a finished `timeout` block, is left out.
+        """
         self.look()
         for task in self.tasks:
             if address(task) in self.found and (task.cancelled() or task.cancelling()):

@@ -1,12 +1,12 @@
-"""Find the user's lines behind what a program does in one call: its changes, sends and writes.
+"""Find the source lines behind a program's changes, sends and disk writes, for display in a trace.
 
-A library often sends from a task or callback of its own, with none of the user's code on the stack.
-So each callback inherits a *cause* from the code that has scheduled it, until it reaches a line of
-the user's itself. An executor's job was submitted in an earlier call, which nobody has watched. Its
-cause is the line that its result wakes.
+One *call* (a step of the program) is watched with `sys.settrace`. A library often sends from its
+own task or callback, with no user code on the stack. So each callback inherits a *cause*, the
+user's line that scheduled it, until it runs user code itself. An executor job was submitted in an
+earlier, unwatched call. So its cause is the line that its result wakes.
 
-The runtime has no hooks for this, which would slow searches down. The trace function recognizes
-the few functions that matter by their code.
+Hooks in the simulated runtime would slow searches down. Instead, the trace function recognizes the
+few functions that matter by their code objects.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ Files = tuple[tuple[str, bytes | None], ...]  # as in a `Scene`
 
 @dataclass
 class Effect:
-    """Data that is sent to the node `receiver`, or without one a write to the disk."""
+    """A send of `data` to the node `receiver`, or a disk write if `receiver` is None."""
 
     line: SourceLine | None
     receiver: str | None = None
@@ -62,22 +62,25 @@ class Raised(NamedTuple):
 
     @property
     def site(self) -> tuple[str, SourceLine]:
-        """What the repeats of an error share. Their messages may count the attempts."""
+        """A key that identifies repeats of this error. It omits the message, which may vary."""
         return self.kind, self.line
 
 
 @dataclass
 class Causes:
-    """What is known of one call. It refers to nothing of the program."""
+    """The changes, sends, writes and errors of one call, each with its line of user code.
+
+    It holds no reference to the program's objects.
+    """
 
     changes: list[tuple[str, SourceLine]] = field(default_factory=list)
     effects: list[Effect] = field(default_factory=list)
-    lines: set[SourceLine] = field(default_factory=set)  # of the user's, that have run
+    lines: set[SourceLine] = field(default_factory=set)  # the user's lines that have run
     errors: list[Raised] = field(default_factory=list)
     caught: list[Raised] = field(default_factory=list)  # those that have ended no task
 
     def of_send(self, receiver: str, data: bytes) -> list[SourceLine]:
-        """A segment may be one write, or several that were joined."""
+        """Return the lines that sent `data` to `receiver`, in one write or in several."""
         sends = [each for each in self.effects if each.receiver == receiver]
         same = [each for each in sends if each.data == data]
         parts = same or [each for each in sends if each.data in data]
@@ -101,7 +104,7 @@ class ProgramWatch(LineWatch):
         self.cause: SourceLine | None = None  # of the running callback
         self.inherited: dict[int, SourceLine | None] = {}  # by the address of a callback's handle
         self.has_run_callback = False
-        self.of_job: list[Effect] = []  # those that await their line
+        self.of_job: list[Effect] = []  # a job's effects, whose line is not known yet
         self.raised: dict[int, Raised] = {}  # by the address of the exception
         self.namespaces: dict[int, dict[str, Any]] = {}  # of the user's modules, by address
 
@@ -154,11 +157,12 @@ class ProgramWatch(LineWatch):
     def note_error(self, error: BaseException, way: TracebackType | None, frame: FrameType) -> None:
         if not is_a(error, Exception) or is_a(error, SIGNALS):
             return
-        # Each frame on its way reports it again. The address alone may be that of a freed error.
+        # Skip an error that an inner frame has reported. A known address alone does not prove that,
+        # since a freed error's address may be reused.
         inner = walk_tb(way.tb_next if way else None)
         if address(error) in self.raised and any(self.is_watched(each) for each, _ in inner):
             return
-        # Only its class and its texts, since `str` may run the program's code.
+        # Use only the error's class and string arguments, since `str` may run the program's code.
         message = " ".join(" ".join(each for each in error.args if type(each) is str).split())
         kind = type(error).__name__
         summary = f"{kind}: {message}" if message else kind
@@ -166,7 +170,7 @@ class ProgramWatch(LineWatch):
         self.causes.errors.append(self.raised[address(error)])
 
     def finish(self, witness: Witness) -> Causes:
-        """Return the causes after the call. The scene names the errors that have ended tasks."""
+        """Return the call's `Causes`. Errors that have ended a task are left out of `caught`."""
         fatal = {*map(self.raised.get, witness.fatal)}
         self.causes.caught = [error for error in self.causes.errors if error not in fatal]
         return self.causes
@@ -182,7 +186,7 @@ class ProgramWatch(LineWatch):
 
     @override
     def roots(self) -> Iterator[tuple[str, object, dict[str, Any]]]:
-        """Add the globals, under the names that `outline` gives them."""
+        """Yield the objects to watch for changes, with globals named as `outline` names them."""
         for path, node, parts in super().roots():
             yield path, node, {label: part for label, part in parts.items() if label[1] != "_"}
         for namespace in self.namespaces.values():
@@ -192,7 +196,7 @@ class ProgramWatch(LineWatch):
                     yield f".global {name}", value, self.variables(".", vars(value))
 
     def variables(self, prefix: str, namespace: Any) -> dict[str, Any]:
-        """Leave out functions and a library's objects, which traces do not show."""
+        """Return the variables of `namespace` that traces show: no functions or library objects."""
         return {
             prefix + name: value
             for name, value in namespace.items()

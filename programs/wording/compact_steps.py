@@ -1,14 +1,14 @@
-"""Shorten the steps of a trace with deviations, without leaving one out.
+"""Shorten the printed steps of a counterexample that `--deviations` has found.
 
 A service takes dozens of steps before it fails, and any of them may be a part of the race. So each
-stays, but loses the lines that say a thing twice, or that speak only of a library:
+step stays, but loses the lines that are redundant or concern only a library:
 
-* A message is named where it arrives. It is also named where it is sent if it is the first from its
-  line of code, if it never arrives, or if it may get stale on its way: during a deviation, a delay
-  or a change of the user's data.
-* A task is mentioned when it reaches another line of the user's code.
-* A connection needs no name while it is the only one between its nodes.
-* Jobs that one program runs in a row share a headline, since nothing comes between them.
+* A message is shown where it arrives. Its sending is shown only if it is the first from its line of
+  code, if it never arrives, or if it may get stale in flight. It may if a *deviation* (a delay or
+  fault) happens meanwhile, time passes, or the user's data changes.
+* A task is mentioned only when it reaches another line of the user's code.
+* A connection is not named while it is the only one between its nodes.
+* Consecutive executor jobs of one program share a headline.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class CompactSteps:
     def __init__(self, trace: Trace) -> None:
         self.trace = trace
         self.kept = kept_steps(trace)
-        # Deviations, faults, moves and the passing of time.
+        # The numbers of the steps that are deviations, faults, moves or the passing of time.
         self.turning_points = {
             *(number for each in trace.deviation_texts for number in each.steps),
             *(step.number for step in trace.steps if not step.step.kind.is_node_step),
@@ -49,7 +49,7 @@ class CompactSteps:
         self.sources: set[tuple[str, SourceLine]] = set()  # each sender, with a line that has sent
 
     def lines(self, full: Sequence[Iterable[str]], folds: Sequence[Fold]) -> Iterator[list[str]]:
-        """Yield the lines of each of `trace.merged_steps`, given their `full` ones."""
+        """Yield the shortened lines of each of `trace.merged_steps`, given its `full` lines."""
         folded = {number for fold in folds for number in fold.steps}
 
         def job_owner(step: TraceStep) -> str | None:
@@ -71,7 +71,10 @@ class CompactSteps:
                 yield [f"{run[-1].label:>4}  {jobs_text(run)}", *changes]
 
     def shortened(self, step: TraceStep, lines: Iterable[str]) -> list[str]:
-        """Return the lines of the next step. Its full `lines` are made only as they are read."""
+        """Return a step's headline and its informative lines. Call this in the order of the trace.
+
+        `lines` is the step's full text, which is computed only as far as it is read.
+        """
         if step.error is not None or not step.count:
             return [*lines]
         headline = next(iter(lines))
@@ -92,7 +95,7 @@ class CompactSteps:
         return short
 
     def is_prompt(self, message: TrackedMessage) -> bool:
-        """Return whether the step in which a message arrives says all about it."""
+        """Return whether a message arrives undisturbed, so that its sending need not be shown."""
         if message.fate != DELIVERED or message.ended_at is None:
             return False
         on_its_way = range(message.sent_at + 1, message.ended_at)

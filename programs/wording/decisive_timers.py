@@ -1,13 +1,14 @@
-"""Choose the timers on which a failure after a delay depends, among the many that fire.
+"""Pick the timers to name when a trace explains why a delay has caused a failure.
 
-The search lengthens a delay step by step, and reports the first length that fails. Each length is
-*aimed* at a timer: it makes the late input, or a timer which that starts, come just after it. So
-that timer is the first suspect, with two exceptions:
+The sentence is like "the reply is delayed by 5 s, so the client's timeout fires first". The search
+tries longer and longer delays, and reports the first that fails. Each length is *aimed* at a timer:
+the delayed input, or a timer that this input starts, comes just after it. So the timer aimed at is
+named, with two exceptions:
 
-* It may be the pause before a retry. Then the timeout that has led to it is named too.
-* It may be a bystander, such as a poll, while the lost time makes a timeout expire later on.
+* If it is the pause before a retry, the timeout that led to the retry is named too.
+* If it is irrelevant, such as a poll, a later timeout that the lost time makes expire is named.
 
-If no timer is left, the length itself matters, as for a token that expires.
+If no timer qualifies, the length itself matters, as for a token that expires.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from .lines import causes_in
 from .steps import fired_timer, lives_around, timeout_scene
 
 GAP = MARGIN / MICROSECONDS  # the seconds by which the search misses a deadline on purpose
-INSTANT = GAP / 2  # each reading of a clock shifts deadlines a little
+INSTANT = GAP / 2  # closer times count as equal, since clock readings shift deadlines
 
 
 class Firing(NamedTuple):
@@ -32,7 +33,7 @@ class Firing(NamedTuple):
     time: float
     node: str
     timer: Timer
-    is_round: bool  # of a loop, which sets this timer again
+    is_round: bool  # whether it is a round of a loop, which sets this timer again
     is_routine: bool  # a round that runs the same lines as an earlier one
 
 
@@ -44,7 +45,7 @@ def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
             before = {wait.place for wait in lives_around(step)[0][node].scene.waits}
             has_moved = before != {wait.place for wait in scene.waits}
             is_failure = step.number == trace.length and not trace.is_hang
-            # Of several timers, the one that is set again is hardly the one that has moved a task.
+            # If several timers fire, one that is set again probably did not cause the progress.
             is_news = (has_moved or is_failure) and len(scene.fired) == 1
             for timer in scene.fired:
                 is_round = not is_news and any(new.place == timer.place for new in scene.started)
@@ -54,7 +55,10 @@ def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
 
 
 def aims(steps: Sequence[TraceStep], end: float) -> Iterator[float]:
-    """Yield the times at which a delay until `end` may have been aimed; see `lengths.py`."""
+    """Yield the possible due times of the timer at which a delay until `end` was aimed.
+
+    `live/planned/lengths.py` chooses those delays.
+    """
     yield end
     for step in steps:
         if abs((step.time or 0) - end) < INSTANT and not fired_timer(step):
@@ -72,9 +76,10 @@ def decisive_timers(
     nodes: Collection[str],
     arrival: TraceStep | None,
 ) -> list[Firing]:
-    """`steps` begin with a delay between `nodes`, which lasts until the time `end`.
+    """Return the timer firings (at most two) that best explain why a delay causes the failure.
 
-    `arrival` takes the delayed input. If that is a timer, it cannot overtake itself.
+    The delay is between `nodes`, begins with `steps`, and lasts until the time `end`. `arrival` is
+    the step that handles the delayed input, and is never chosen, even if it fires a timer.
     """
 
     def weight(each: Firing) -> tuple[float, ...]:

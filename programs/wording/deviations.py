@@ -1,8 +1,9 @@
-"""Say in one sentence what each deviation of a trace is, and what it lets happen.
+"""Describe each delay or fault of a counterexample in one sentence, with what it lets happen.
 
-A `Deviation` has only a kind and a position. The words come from the replayed steps, so they use
-the trace's own messages and lines. A trace may end in the middle of a deviation, as when a delayed
-reply never arrives, and a file may have been edited. So nothing here relies on finding a step.
+An example is "the reply is delayed by 5 s, so the client's timeout fires first". A `Deviation`
+records little more than a kind and a position, so the words come from the replayed steps. A trace
+may end before a delayed reply arrives, and a trace file may have been edited. So no function here
+assumes that the step it looks for exists.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from .steps import (
 
 def deviation_texts(trace: Trace) -> Iterator[DeviationText]:
     for deviation in trace.deviations or ():
-        # A deviation may begin by letting time pass, which its sentence gives as a delay.
+        # Skip steps that only let time pass, since the sentence reports that time as a delay.
         steps = [s for s in trace.steps if s.number >= deviation.step and not is_tick(s.step)]
         if deviation.kind is DeviationKind.OVERLAP and (text := overlap(trace, deviation, steps)):
             yield text
@@ -48,7 +49,10 @@ def deviation_texts(trace: Trace) -> Iterator[DeviationText]:
 def delay(
     trace: Trace, deviation: Deviation, postponed: Postponed, steps: Sequence[TraceStep]
 ) -> DeviationText:
-    """Say "X is delayed by 1 s, so Y first". Y is the timer that matters, or a rival input."""
+    """Describe a delay as "X is delayed by 1 s, so Y first".
+
+    Y is the timer that matters, or another input that overtakes X.
+    """
     first = trace.steps[deviation.step - 1]
     end = (first.time or 0) - first.seconds + deviation.seconds
     arrival = next((step for step in steps if is_arrival(step, postponed, end)), None)
@@ -92,14 +96,17 @@ def is_arrival(step: TraceStep, postponed: Postponed, end: float) -> bool:
     """Return whether a step takes the input that was postponed until the time `end`."""
     if postponed.step is not None:
         return step.number == postponed.step
-    # The search records no number for a step that raises. A program has only one clock, though.
+    # A step that raises has no recorded number, so match it by its node, timer and time.
     node = dict(postponed.arguments).get("node")
     is_same = step.arguments.get("node") == node and step.consumed == postponed.timer
     return is_same and abs((step.time or 0) - end) < INSTANT and bool(fired_timer(step))
 
 
 def overlap(trace: Trace, deviation: Deviation, steps: Sequence[TraceStep]) -> DeviationText | None:
-    """Say "Y while a is still busy with X". None if no program pauses in this step."""
+    """Describe an overlap of two inputs as "Y while a is still busy with X".
+
+    Returns None if no program pauses in the deviation's step.
+    """
     pause = steps[0] if deviation.step and steps else None
     paused = paused_programs(trace.model, trace.vectors[0] if pause is None else pause.after)
     if not paused:
@@ -124,7 +131,7 @@ def overlap(trace: Trace, deviation: Deviation, steps: Sequence[TraceStep]) -> D
 
 
 def outcome(deviation: Deviation, step: TraceStep) -> str:
-    """Word a deviation that is one step, or one outcome of a step."""
+    """Describe a deviation that lies within one step, such as a crash or a split write."""
     if deviation.kind is DeviationKind.CHOICE and (choices := step.presenter.choices(step)):
         return "; ".join(f"{choice.slot} {choice.description}" for choice in choices)
     if deviation.kind is DeviationKind.SPLIT:
@@ -141,13 +148,13 @@ def acting_node(arguments: dict[str, str]) -> str | None:
 
 
 def receiver_of(step: TraceStep) -> str | None:
-    """Return the node that gets a step's input. A dial's is not the node that its label names."""
+    """Return the node that gets a step's input. For an attempt to connect, that is the target."""
     request = served_request(step)
     return acting_node(step.arguments) if request is None else request.other
 
 
 def event_text(step: TraceStep) -> str:
-    """Return a step as a clause. A headline such as "a: the timer fires and wakes b" is none."""
+    """Return a clause for a step, such as "a's timer fires", to be used inside a sentence."""
     if is_loop_timeout(step) and step.consumed not in RESUMING:
         return f"{input_name(step)} {'runs' if job_run_by(step) else 'fires'}"
     if step.action in DELIVERIES or served_request(step):
@@ -170,7 +177,7 @@ def input_name(step: TraceStep) -> str:
 
 
 def postponed_name(step: TraceStep, postponed: Postponed) -> str:
-    """Name the input of a step that could have been taken in place of `step`."""
+    """Return a noun phrase for the `postponed` input, which was waiting before `step`."""
 
     def names(*key: str) -> list[str]:
         return [each.name for each in pending_before(step) if each[: len(key)] == key]

@@ -1,11 +1,11 @@
-"""Name the exceptions that pass through the user's code without ending a task.
+"""Show in a trace the exceptions that pass through the user's code and are then caught.
 
-A retry that always fails leaves no mark on the state, so its trace would show only a timer that
-fires for ever. The errors come from the rerun that words a step: a search never looks for them, and
-a stored trace does not have them.
+A retry that always fails changes no state, so its trace would otherwise show only a timer that
+fires forever. The errors are collected when a step is rerun for display. A search never looks for
+them, and a stored trace does not have them.
 
-A line says where an error arose, and not who catches it. That may be a library's retry decorator,
-or happen steps later, after the exit of an `async with` has waited.
+Each line says where an error arose, and not where it is caught. The catch may be in a library's
+retry decorator, or happen several steps later, after the exit of an `async with` has waited.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ def error_lines(node: str, errors: Sequence[Raised]) -> Iterator[SlotChange]:
 
 
 def caught_errors(step: TraceStep, trace: Trace | None) -> Iterator[SlotChange]:
-    """Yield the errors of a step that does not fail.
+    """Yield the lines on the caught errors of a step that does not fail.
 
-    Some code raises as a matter of course, such as a parser at the end of its buffer. So an error
-    is named again only if the program does nothing else, or in the last step or the cycle.
+    Some code raises routinely, such as a parser at the end of its buffer. So a repeated error is
+    shown only if the program does nothing else, or in the trace's last step or final cycle.
     """
     is_final = trace is None or step.number in final_steps(trace)
     for node in programs_in(step.model, step.after):
@@ -64,10 +64,10 @@ def is_repeat(error: Raised, step: TraceStep, node: str) -> bool:
 
 
 def errors_before_failure(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the errors that precede the one with which a step fails.
+    """Yield the lines on the errors that a failing step raises before its fatal one.
 
-    The rerun of such a step lacks its choices. So it counts only if there were none, and if it
-    meets the same failure.
+    They come from a rerun that cannot repeat the step's choices. So nothing is yielded if the step
+    made choices, or if the rerun does not meet the same failure.
     """
     failure = step.error
     if not isinstance(failure, HandlerError) or not isinstance(failure.source, HandlerCall):

@@ -1,7 +1,8 @@
-"""Half of the steps between programs only open or close a connection, and hide the others.
+"""Shorten a printed trace by *folding* consecutive connection set-up and close steps into one line.
 
-A printed trace gives each run of such steps one line. A step qualifies only if every change that it
-would show is known to belong to a handshake or an orderly close. Faults and refusals never do.
+Such steps are about half of a trace, and hide the important ones. A step is folded only if all that
+it shows is *orderly*: a part of a handshake or of a normal close. Faults and refused connections
+are never folded.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from roamcheck.programs.segments import Post, Segment
 
 from .steps import lives_around, programs_in, task_moves
 
-# By the kind of an orderly segment.
+# The verb for each kind of segment that belongs to a handshake or a normal close.
 VERBS = {"connect": "open", "accept": "open", "confirm": "open", "eof": "close", "close": "close"}
 VERBS["close notify"] = "close"
 
@@ -57,10 +58,10 @@ def inputs_of(step: TraceStep) -> list[object]:
 
 
 def traffic(step: TraceStep) -> Iterator[object]:
-    """Yield the messages that a step sends or cuts off.
+    """Yield the messages that a step sends or discards.
 
-    Those are what it adds to a queue, what it removes other than its own input, and what it sends
-    on a dead connection, which reaches no queue. `slots` says where a state has its queues.
+    These are the messages that it adds to a queue, removes without delivering, or sends on a dead
+    connection.
     """
     slots = LinkSlots.of(step.model)
     for _, removed, added in queue_changes(slots, step):
@@ -69,12 +70,12 @@ def traffic(step: TraceStep) -> Iterator[object]:
 
 
 def is_users_file(name: str) -> bool:
-    """Return whether `short_path` has named a file of the user's: a library's has a folder."""
+    """Return whether `short_path` gave `name` to a user's file. A library's file has a folder."""
     return "/" not in name
 
 
 def library_moves(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the lines on tasks that run no code of the user's, or stay in one call of a library."""
+    """Yield a step's lines about tasks that move only within library code."""
     before, after = lives_around(step)
     were_up = programs_in(step.model, step.before, only_up=True)
     for name, life in after.items():
@@ -98,18 +99,18 @@ def library_moves(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the changes of a step that may go unmentioned, provided that its traffic is orderly.
+    """Yield the lines of a step that may be hidden if the step only opens or closes connections.
 
     They are the lines about connections, messages in flight, tasks that move on, and orderly
-    requests. A changed attribute or file is not among them, and so keeps its step visible. So does
-    a close that wakes the user's code, which may clean up what a later connection needs.
+    requests. A changed attribute or file keeps its step visible. So does a close that wakes the
+    user's code, which may clean up something that a later connection needs.
     """
     presenter = step.presenter
     assert isinstance(presenter, NodePresenter)
     yield from presenter.connection_changes(step)
     yield from message_changes(step)
     yield from presenter.losses(step)
-    # A life is a program's inputs so far, and is new if it ran. Its scene says where tasks wait.
+    # A program's `life` is a new object if the program ran. Its `scene` says where tasks wait.
     before, after = lives_around(step)
     opens = all(verb_of(step, each) == "open" for each in inputs_of(step))
     yield from library_moves(step)
@@ -138,14 +139,14 @@ def has_orderly_inputs(step: TraceStep) -> bool:
 
 
 def only_connects(step: TraceStep) -> bool:
-    """Return whether all that a step receives and sends is orderly, and all its lines routine."""
+    """Return whether a step only opens or closes connections, and has nothing else to show."""
     if not has_orderly_inputs(step) or not are_orderly(step, traffic(step)):
         return False
     return {*step.displayed_changes} <= {*routine_changes(step)}
 
 
 def summary(run: Sequence[TraceStep]) -> str:
-    """Return the line for consecutive steps. Like one for several ticks, it has the last number.
+    """Return the one line that replaces consecutive steps, labelled with the last step's number.
 
     A single step keeps its headline.
     """
@@ -169,7 +170,10 @@ def connections_text(run: Sequence[TraceStep]) -> str:
 
 
 def kept_steps(trace: Trace) -> set[int]:
-    """Return the steps that are never folded: the deviations, and the last step or the cycle."""
+    """Return the numbers of the steps that are never folded.
+
+    These are the steps of delays and faults, and the trace's last step or final cycle.
+    """
     deviating = (number for each in trace.deviation_texts for number in each.steps)
     return {*deviating, *final_steps(trace)}
 
@@ -183,12 +187,10 @@ def final_steps(trace: Trace) -> range:
 def folded(
     trace: Trace, lines: Sequence[Iterable[str]], rounds: Sequence[Fold]
 ) -> Iterator[Iterable[str]]:
-    """Yield the `lines` of each of `trace.merged_steps`; none for a step that another includes.
+    """Yield the `lines` of each of `trace.merged_steps`, with folded steps replaced by a summary.
 
-    `rounds` are further runs to fold, whatever their steps do.
-
-    The merged steps are those displayed, with consecutive ticks as one. The result still has one
-    entry for each, so a folded run gives empty ones and then its summary.
+    There is still one entry for each step: a fold's last step has the summary, and its other steps
+    have no lines. `rounds` are further groups of steps to fold, whatever they do.
     """
     kept = kept_steps(trace)
     rows = zip(trace.merged_steps, map(list, lines), strict=True)

@@ -1,4 +1,7 @@
-"""Name the user's lines in the steps of programs, from the `Causes` of their calls."""
+"""Find the source lines that a trace shows beside a program's sends and errors.
+
+They come from `Causes`, which records the user's lines that ran when a step was repeated.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,12 @@ from roamcheck.programs.segments import Segment
 from .causes import Causes
 from .steps import lives_around
 
-# By the error of a step. A report asks several times, and each would run the program again.
+# A cache by the step's error. A report asks several times, and each miss reruns the program.
 FAILURE_CAUSES: WeakKeyDictionary[Exception, Causes] = WeakKeyDictionary()
 
 
 def causes_in(step: TraceStep, node: str) -> Causes:
-    """Return no causes unless `node` is a program that has run in the step."""
+    """Return the `Causes` of `node` in a step. They are empty unless it is a program that ran."""
     before, after = lives_around(step)
     return Causes() if after.get(node) is before.get(node) else after[node].causes
 
@@ -36,9 +39,10 @@ def with_sending_lines(step: TraceStep, change: SlotChange) -> SlotChange:
 
 
 def exit_cause(step: TraceStep) -> Cause | None:
-    """If a step calls `sys.exit`, return the exception that it handles, or else the user's last.
+    """Return the exception that probably made a step call `sys.exit`, or None.
 
-    A server logs the exception of its start-up hook and exits, so nothing but time links the two.
+    That is the exception being handled, or else the last one seen in the user's code. A server may
+    log an error of its start-up hook and then exit, so only their order links the two.
     """
     error = step.error
     if not isinstance(error, HandlerError) or not isinstance(original(error), SystemExit):
@@ -52,7 +56,7 @@ def exit_cause(step: TraceStep) -> Cause | None:
 
 
 def failure_causes(step: TraceStep, error: HandlerError) -> Causes:
-    """Return the causes of a program's call that raises, which extends no life."""
+    """Return the `Causes` of the step that raises `error`, by rerunning the program."""
     call = error.source
     if not isinstance(call, HandlerCall) or (life := lives_around(step)[0].get(call.name)) is None:
         return Causes()

@@ -1,14 +1,13 @@
-"""Choose the steps of a trace with deviations that a reader can skip.
+"""Choose the steps to *fold* (collapse into one line) in a counterexample with delays or faults.
 
-Nobody knows which steps a violation depends on. A stale read changes nothing that a trace shows:
-its value lives in a local variable, or in a library, and does harm many steps later. So a step is
-never folded for being natural, or far from a deviation. Only two kinds of run are:
+It is unknown which steps a violation depends on. A stale read, for example, shows no change, and
+does harm many steps later. So a step is never folded merely for being far from a delay or fault.
+Only these sequences are folded:
 
 * Steps that do nothing but open or close connections.
-* Idle rounds. Those repeat the round before them, message for message, and change none of the
-  user's data. The first round stays, so the fold only has to count the others.
-
-Jobs that one program runs in a row also share a line, which names them all.
+* Idle rounds, which repeat the round before them, message for message, and change none of the
+  user's data. The first round stays visible, and the fold counts the others.
+* Consecutive executor jobs of one program. Their line names them all.
 """
 
 from __future__ import annotations
@@ -29,11 +28,11 @@ from .folding import connections_text, inputs_of, kept_steps, only_connects, tra
 from .steps import is_loop_timeout, job_run_by, lives_around
 
 MIN_FOLD = 3  # a summary of fewer steps would save nothing
-MAX_ROUND = 200  # steps; each length is tried at each step
+MAX_ROUND = 200  # the most steps in a round; each length is tried at each step
 
 
 def natural_folds(trace: Trace) -> list[Fold]:
-    """Return the folds of a page, in the order of the trace."""
+    """Return the groups of steps that the trace's HTML page collapses, in order."""
     if trace.deviations is None:
         return []
     steps = trace.merged_steps
@@ -79,7 +78,7 @@ def is_job(step: TraceStep) -> bool:
 
 
 def repetitions(keys: Sequence[int], start: int, length: int) -> int:
-    """Count how often the `length` keys before `start` follow each other again from there."""
+    """Return how many times the `length` keys before `start` are repeated from `start` on."""
     end = start
     while end < len(keys) and keys[end] == keys[end - length]:
         end += 1
@@ -87,7 +86,10 @@ def repetitions(keys: Sequence[int], start: int, length: int) -> int:
 
 
 def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
-    """Return what two steps share if one repeats the other. One that must be shown is like none."""
+    """Return a key that is equal for two steps if one repeats the other.
+
+    A step that must stay visible gets a unique key.
+    """
     if is_tick(step.step):
         return step.number if step.number in kept else ("tick", step.seconds)
     if step.number in kept or not step.step.kind.is_node_step or changes_data(step):
@@ -102,7 +104,7 @@ def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
     cause = job_run_by(step) if is_loop_timeout(step) else identity(step.consumed)
     messages = tuple(map(identity, (*inputs_of(step), *traffic(step))))
     choices = tuple(step.presenter.choices(step))
-    # A step's own label may tell where a state stores the connection, which varies.
+    # Compare only the nodes, since a step's other arguments include a varying connection slot.
     nodes = tuple(map(step.arguments.get, ("node", "from", "to")))
     return step.action, nodes, step_end(step), cause, messages, places, timers, choices, errors
 

@@ -1,10 +1,11 @@
-"""A program's public attributes as traces show them: a copy from which the loop is cut off.
+"""Make a printable copy of a program's public attributes and globals, for display in a trace.
 
-Nearly every object of asyncio leads to the loop, and from there to all else. In the copy each is
-replaced by a few words, so that the usual printers and comparisons of class nodes apply. So is a
-library's *machinery*, such as a client or a pool, whose insides the user has never seen.
+Nearly every asyncio object refers to the event loop, and so to everything else. The copy replaces
+each such object by a short summary, such as "<Lock locked>". It can then be printed and compared
+like an ordinary node. A library's *machinery*, such as a client or a pool, is summarized too, since
+the user does not know its internals.
 
-A `Verbatim` holds such words, and prints as them.
+A `Verbatim` holds a summary, and prints as that text.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ HAS_PEER = (asyncio.StreamReader, asyncio.StreamWriter, asyncio.BaseTransport, a
 
 
 class Outline:
-    """Holds the copied attributes. The program's own class would run its finalizer."""
+    """A plain holder of the copied attributes, since the program's class may have a finalizer."""
 
 
 def outline(program: Any) -> Outline:
@@ -71,9 +72,9 @@ def outline(program: Any) -> Outline:
 
 
 def is_on_wrapper(program: Any, label: str) -> bool:
-    """Return whether a global such as "charge.statistics" is kept by a library's decorator.
+    """Return whether a global such as "charge.statistics" belongs to a library's decorator.
 
-    Its target is the decorator's function, or a container among that function's attributes.
+    It does if it is stored on the decorator's wrapper function, or in a container on that function.
     """
     shared = COPIES.hold(program).shared
     target = shared.owned[label].target
@@ -86,7 +87,10 @@ def is_on_wrapper(program: Any, label: str) -> bool:
 
 
 class Copier:
-    """Copies each object once, so that sharing and cycles survive. The program becomes "<self>"."""
+    """Copies a program's values for display, with the program itself replaced by "<self>".
+
+    Each object is copied once, so that sharing and cycles survive.
+    """
 
     def __init__(self, program: object) -> None:
         self.program = program
@@ -106,17 +110,17 @@ class Copier:
         return {name: self.copy(named[name]) for name in shown}
 
     def copy(self, value: Any) -> Any:
-        """Return a value with all that leads to the event loop replaced by summaries.
+        """Return a copy of `value` in which objects that refer to the event loop are summarized.
 
-        A value that does not lead there is returned itself. Containers and the user's own objects
-        are copied part by part, without running their constructors. Any other keeps its summary.
+        A value with no such object is returned itself. Containers and the user's own objects are
+        copied part by part, without running their constructors.
         """
         if id(value) in self.copies:
             return self.copies[id(value)]
         if type(value) in SCALARS or not self.leads_to_loop(value):
             return value
         kind = type(value)
-        self.copies[id(value)] = summary(value)  # it also stands for a container within itself
+        self.copies[id(value)] = summary(value)  # also used if a container contains itself
         if is_a(value, dict):
             self.copies[id(value)] = {self.key(key): self.copy(v) for key, v in contents_of(value)}
         elif is_a(value, set | frozenset):
@@ -138,10 +142,9 @@ class Copier:
         return self.copies[id(value)]
 
     def key(self, value: Any) -> Any:
-        """Return a copy that can be hashed without the program's code.
+        """Return a copy of a dict key or set member that can be hashed without the program's code.
 
-        It serves as a dict's key or a set's member. The serial number keeps apart those whose
-        summaries are equal, such as two pending tasks.
+        A serial number keeps apart values whose summaries are equal, such as two pending tasks.
         """
         if type(value) is tuple:
             return tuple(map(self.key, value))
@@ -150,11 +153,11 @@ class Copier:
         return Verbatim(summary(value).text, next(self.serials))
 
     def leads_to_loop(self, value: object) -> bool:
-        """Return whether a value refers, however indirectly, to something that must be cut off.
+        """Return whether a value refers, however indirectly, to something that must be summarized.
 
-        That is the program, running code, machinery, or an object of asyncio or of the virtual
-        loop. A value too large to search counts too. Classes and modules are skipped: they lead
-        everywhere.
+        That is the program, running code, a library's machinery, or an object of asyncio or of the
+        virtual loop. A value too large to search counts too. Classes and modules are not followed,
+        since they lead everywhere.
         """
         queue = [value]
         seen = set()
@@ -182,10 +185,10 @@ class Queue(list[Any]):
 
 
 def is_machinery(kind: type) -> bool:
-    """Return whether a class of a library does work, rather than hold the user's data.
+    """Return whether `kind` is a library class that does work, such as a client or a pool.
 
-    Such a class has asynchronous methods, or is opened and closed by `with`. One of the latter that
-    compares by content is data. The standard library's locks and files have short texts.
+    It is if it has async methods, or is a context manager without `__eq__`. Classes of the standard
+    library never count, since its locks and files print briefly.
     """
     if module_origin(kind.__module__) in (Origin.USER, Origin.STANDARD):
         return False
@@ -197,9 +200,10 @@ def is_machinery(kind: type) -> bool:
 
 
 def inherited_names(kind: type) -> set[str]:
-    """Return the names that a user's class gets from a library's, and does not mention itself.
+    """Return the names that a user's class inherits from a library class, and never mentions.
 
-    A stand-in that extends a library's server thus shows its data, but not that server's settings.
+    Traces hide them, so a subclass of a library's server shows its own data, but not the server's
+    settings.
     """
     if module_origin(kind.__module__) is not Origin.USER:
         return set()
@@ -216,9 +220,9 @@ def inherited_names(kind: type) -> set[str]:
 
 
 def empty_instance(kind: type) -> object | None:
-    """Return an instance to fill, if the class is the user's and such a copy is harmless.
+    """Return an uninitialized instance of a user's class, or None if making one is unsafe.
 
-    A finalizer would run on the incomplete copy. `object.__new__` runs none of the user's code.
+    A class with `__del__` is unsafe, since that method would run on the incomplete copy.
     """
     if module_origin(kind.__module__) is not Origin.USER or stored_attribute(kind, "__del__"):
         return None
@@ -255,7 +259,7 @@ def condition(value: Any) -> str:
     An open stream, transport or protocol names the node at its other end. Anything else gives "".
     """
     if not any(base.__module__.startswith(("asyncio", "_asyncio")) for base in type(value).__mro__):
-        return ""  # a pattern would ask for its `__class__`
+        return ""  # `match` would read its `__class__`, which may run user code
     match value:
         case asyncio.Lock() | asyncio.Condition():
             return "locked" if value.locked() else "unlocked"

@@ -1,4 +1,7 @@
-"""Name what is under way in a state: the things that can be late, such as a message or a job."""
+"""Name the messages, requests and jobs that are pending in a state, for sentences about delays.
+
+An example is "server's answer to the dial of client", where a *dial* is an attempt to connect.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ class Pending(NamedTuple):
 
 
 def message_name(step: TraceStep, sender: str, receiver: str, message: object) -> str:
-    """Return a noun phrase. Segments without data are named by what they mean to a program."""
+    """Return a noun phrase for a message. A TCP control segment is named by its purpose."""
     kind = message.kind if isinstance(message, Segment) else None
     if kind in ANSWERS:
         return f"{sender}'s answer to the dial of {receiver}"

@@ -1,8 +1,14 @@
-"""The presenter of a network with programs, which speaks of sockets, timers and tasks.
+"""Describe a trace of asyncio programs in their author's terms: sockets, timers and tasks.
 
-The model sees a program as a node with handlers and links, which its author has never heard of. A
-state does not say where the tasks wait either, so the program's inputs are run again to find out.
-That happens within `rerunning`, which hides what it prints. Plain nodes keep their usual wording.
+The checker sees a program as a node with handlers and links, which its author has never heard of.
+So `ProgramPresenter` overrides the usual wording of steps and states. *Plain nodes*, which are not
+programs, keep the usual wording.
+
+A stored state does not say where the tasks wait, so the program's inputs are run again to find out.
+That happens within `rerunning`, which hides what the program prints.
+
+A state is a tuple of *slots*, one for each node or queue. A program's *requests* are the dials
+(attempts to connect), closes and datagrams that the network has yet to carry out.
 """
 
 from __future__ import annotations
@@ -70,7 +76,8 @@ if TYPE_CHECKING:
 
     from .protocols.transcript import Transcript
 
-MAX_LIBRARY_TASKS = 3  # of a node in a hang, that run none of the user's code; more share a line
+# In a trace that hangs, a node's library-only tasks share one line if there are more than this.
+MAX_LIBRARY_TASKS = 3
 
 
 class ProgramWording(NodeWording):
@@ -92,17 +99,21 @@ class ProgramWording(NodeWording):
 
 @record(frozen=True)
 class ProgramPresenter(NodePresenter):
-    # What a write means depends on its place. So each step of a trace has a presenter of its own.
+    # The text of a socket write depends on its place in the stream. So each step of a trace gets a
+    # copy of the presenter, with its own `step_number`.
     transcript: Transcript | None = field(default=None, compare=False)
     step_number: int = 0
 
     @override
     def lookahead(self) -> int:
-        return 12  # to get into a new state, a program repeats all its inputs
+        return 12  # small, since a program reaches each new state by replaying all its inputs
 
     @override
     def following(self, trace: Trace, previous: TraceStep | None, step: TraceStep) -> TraceStep:
-        """Chain the steps, since tasks are described by running all earlier inputs again."""
+        """Return `step` with a link to the `previous` step, and with its own presenter.
+
+        The link is needed because tasks are described by running all earlier inputs again.
+        """
         from .protocols.transcript import Transcript
 
         shared = previous.presenter if previous else replace(self, transcript=Transcript(trace))
@@ -111,17 +122,17 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def hidden_output(self, trace: Trace) -> str:
-        """Run the trace once more for what it prints, which is hidden in all other runs."""
+        """Return what the programs print along a trace, by running the trace once more."""
         from roamcheck.checker.core.audit.rerun import output_of
 
         return output_of(trace)
 
     @override
     def start_lines(self, trace: Trace) -> list[str]:
-        """List where each task first waits. Several initial states have a heading already.
+        """Return the lines of "step 0", which say where each task waits after the start.
 
-        Programs start before step 1, so this is shown as step 0. It also says which have paused
-        with their loop still busy, and which have crashed while starting.
+        They also say which programs have paused with a busy loop, or crashed while starting. If the
+        model has several initial states, the base class supplies the heading.
         """
         is_compact = trace.deviations is not None and not trace.shows_every_step
         shown = (t for t in trace.tasks(0) if is_users_file(t["at"]) or not is_compact)
@@ -140,7 +151,7 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def action_text(self, step: TraceStep) -> str:
-        """Word the steps that only sockets have, such as "client dials server:80"."""
+        """Return a step's action in terms of sockets, such as "client dials server:80"."""
         match step.action, step.arguments:
             case "relink", {"node": node} if request := served_request(step):
                 # `dial_phrases` adds any link of the node that comes up or goes down in this step.
@@ -157,7 +168,7 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def description(self, message: Any) -> str | None:
-        """Prefer the text of the user's `describe=`; otherwise show what the socket has sent."""
+        """Return a message's text: the user's `describe=` text if any, or else the data sent."""
         if (text := super().description(message)) is not None:
             return text
         if self.transcript is None or self.is_stored:
@@ -190,12 +201,12 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def describes_messages(self, state: State) -> bool:
-        """What a socket sends always has a text, even without the user's `describe=`."""
+        """Return whether messages have descriptions. A program's do, even without `describe=`."""
         return super().describes_messages(state) or any(map(holds_program, state))
 
     @override
     def headline(self, step: TraceStep) -> str:
-        """Return the step as a sentence. For a loop's timer, only a rerun tells what it wakes.
+        """Return the step as a sentence. If a program's timer fires, rerun it to see what it wakes.
 
         `cut_phrases` adds an ending such as "; a crashes …" if a crash interrupts the step.
         """
@@ -206,9 +217,9 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def failed_headline(self, step: TraceStep) -> str | None:
-        """A program's author has never seen its handlers, so their calls would say nothing.
+        """Return the headline of a step that raises, without the checker's handler names.
 
-        A step without `consumed` that receives nothing is a start or restart. None keeps the usual
+        A step that consumes and receives nothing is a start or restart. None selects the usual
         wording, for a plain node or an error outside a handler.
         """
         if step.consumed is not None:
@@ -227,7 +238,11 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def timer_badge(self, step: TraceStep) -> str:
-        """A whole loop has one timer in the model, so only a rerun tells which of its own fires."""
+        """Return a chart's short label for a step in which a timer fires.
+
+        The model has one timer for a whole event loop, so a rerun must tell which asyncio timer
+        fires.
+        """
         if not is_loop_timeout(step):
             return super().timer_badge(step)
         with self.rerunning():
@@ -251,7 +266,10 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
-        """A program may change state only through a server, so its messages get lines too."""
+        """Return the changes, each with the source lines that made it, also for sent messages.
+
+        Messages need lines because a program may keep all of its state on a server.
+        """
         with self.rerunning():
             return [with_sending_lines(step, each) for each in super().with_lines(step, changes)]
 
@@ -268,20 +286,20 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def runtime_changes(self, step: TraceStep) -> list[SlotChange]:
-        """Begin with what a step does to the programs' tasks, timers and files."""
+        """Return a step's changes to the programs' tasks, timers and files, then the usual ones."""
         if not any(map(holds_program, step.before)):
             return super().runtime_changes(step)
         with self.rerunning():
             tasks = [*task_changes(step)]
-            if not self.is_stored:  # JSON has no lines of code, and stays as releases wrote it
+            if not self.is_stored:  # stored JSON omits errors, to keep its released format
                 tasks[:0] = caught_errors(step, self.transcript.trace if self.transcript else None)
         return [*tasks, *super().runtime_changes(step)]
 
     @override
     def explain(self, trace: Trace) -> str:
-        """Return the trace with one line for each run of steps that repeats, opens or closes.
+        """Return the trace as text, with repeated rounds and handshakes folded into single lines.
 
-        Steps that only read alike are not folded, since they may differ in a local variable.
+        Steps that merely look alike are not folded, since they may differ in a local variable.
         """
         start = map(escape_controls, self.start_lines(trace))
         steps = [self.step_lines(step) for step in trace.merged_steps]
@@ -299,7 +317,10 @@ class ProgramPresenter(NodePresenter):
 
     @contextmanager
     def rerunning_trace(self) -> Iterator[None]:
-        """Hold back garbage collection, after which a step must repeat all inputs of its node."""
+        """Enter `rerunning` with garbage collection disabled.
+
+        After a collection, a rerun could not continue, and would have to replay all earlier inputs.
+        """
         with self.rerunning(), gc_disabled(may_collect=False):
             yield
 
@@ -310,7 +331,11 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def has_rounds(self, trace: Trace) -> bool:
-        """A program's news may be in a local variable, so `natural_steps.py` has stricter rules."""
+        """Return False, to turn off the usual folding of repeated rounds.
+
+        A program's round may differ only in a local variable, so `natural_steps.py` has stricter
+        rules.
+        """
         return False
 
     @override
@@ -352,9 +377,10 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def waiting_lines(self, trace: Trace) -> list[str]:
-        """List the tasks at the end of a trace that hangs, since one of them is stuck.
+        """Return lines that list the waiting tasks at the end of a trace that hangs.
 
-        Other traces have no `waiting_tasks`. One with a `loop_start` ends where its cycle begins.
+        One of those tasks is stuck. Other traces get no lines. For a trace that ends in a cycle,
+        the tasks are those at the cycle's beginning.
         """
         lines: list[str] = []
         for node, tasks in groupby(trace.waiting_tasks, itemgetter("node")):
@@ -372,25 +398,32 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def opened_connections(self, step: TraceStep) -> list[list[End]]:
-        """A program's dial calls no `link_up` handler, by which other connections are found."""
+        """Return the two ends of each connection that a step opens.
+
+        The base class finds connections by their `link_up` calls, which a program's dial does not
+        make.
+        """
         return [ends] if (ends := dialled_ends(step)) else super().opened_connections(step)
 
     @override
     def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
-        """Omit a close: the headline has it, and the peer's "close" is shown in flight."""
+        """Return a step's lines on connections, or none for a close, which the headline shows."""
         return () if isinstance(served_request(step), Close) else super().connection_changes(step)
 
     @override
     def is_late(self, step: TraceStep) -> bool:
-        """A program reads all that its peer wrote before closing, which needs no remark."""
+        """Return whether to remark that a message arrives after its connection has ended.
+
+        For a program that is normal: it reads all that its peer wrote before closing.
+        """
         return super().is_late(step) and not isinstance(step.consumed, Segment)
 
     @override
     def link_line(self, step: TraceStep) -> LinkLine | None:
-        """Draw a program's dial or close in a chart, as in "connect #2". A datagram has no line.
+        """Return the line that a chart draws for a dial or close, such as "connect #2", or None.
 
-        Nor has a dial that reaches nobody. A new connection has a name only after the step, and a
-        closed one is looked up before it.
+        A datagram has no line, nor has a dial that reaches nobody. A new connection's name is
+        looked up after the step, and a closed connection's name before it.
         """
         if step.action != "relink" or not (request := served_request(step)):
             return super().link_line(step)
@@ -416,9 +449,10 @@ class ProgramPresenter(NodePresenter):
     def request_changes(
         self, step: TraceStep, slot: str, old: Any, new: Any
     ) -> Iterator[SlotChange]:
-        """Word the change of a node's queue of requests from `old` to `new`.
+        """Yield the lines for a change of a node's queue of requests from `old` to `new`.
 
-        A program's read as "begins to dial b:80", and a plain node's as its `Open` and `Close`.
+        A program's requests read like "begins to dial b:80". A plain node's are shown as `Open` and
+        `Close`.
         """
         node = slot.removeprefix("links of ")
         if node in programs_in(step.model, step.before):
@@ -446,10 +480,10 @@ class ProgramPresenter(NodePresenter):
 
 
 def dialled_ends(step: TraceStep) -> list[End]:
-    """Return the dialler's end and the other, if the step opens a connection for a program.
+    """Return both ends of the connection that a program's dial opens in this step, or else `[]`.
 
-    No event has the dialler's number. So the peer's end is looked up among those open after the
-    step, where its `peer_number` is the dialler's. A dial that reaches nobody gives no ends.
+    The dialler's end comes first. No event has the dialler's number for the connection, so it is
+    taken from `peer_number` of the peer's end.
     """
     request = served_request(step)
     if not isinstance(request, Post) or request.segment.kind != "connect":
@@ -457,7 +491,7 @@ def dialled_ends(step: TraceStep) -> list[End]:
     node = dict(step.step.arguments)["node"]
     peer = request.other
     for name, event, arguments in step.events:
-        if (name, event) == (peer, "connection"):  # the number with which the peer is told
+        if (name, event) == (peer, "connection"):  # its argument is the peer's number
             for end in LinkSlots.of(step.model).live_ends(step.after).get((peer, node), ()):
                 if end.number == arguments[0] and end.peer_number is not None:
                     return [(node, peer, end.peer_number), (peer, node, end.number)]
@@ -482,7 +516,7 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
     address = f"{peer}:{request.segment.target}"
     if request.segment.kind == "connect":
         return f"dials {address}{'' if peer in receivers else ', which is unreachable'}"
-    # A write on a connection that a partition has ended unnoticed. The network answers it.
+    # A probe is a write on a connection that a partition has ended unnoticed.
     if request.segment.kind == "probe":
         answers = (arguments[-1] for _, event, arguments in step.events if event == "receive")
         return f"retransmits to {peer}, and gets {step.presenter.format_message(next(answers))}"
@@ -491,10 +525,10 @@ def served_phrase(step: TraceStep, node: str, request: Post | Close) -> str:
 
 
 def handshake_headline(step: TraceStep, route: Callable[[str], str]) -> str | None:
-    """Return the sentence for a step that tells a program of a new connection.
+    """Return the headline of a step that delivers a part of the TCP handshake, or else None.
 
     The dialler gets "accept" or "refuse". The listener then gets "confirm", the third segment of
-    the handshake, and only then can accept. `end` is the receiver's. Any other step gives None.
+    the handshake, and only then can it accept.
     """
     if not isinstance(step.consumed, Segment) or (end := step_end(step)) is None:
         return None
@@ -529,7 +563,7 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
             f"{node}→{dial.other}", f"+ {text}", sent=(node, dial.other, dial.segment)
         )
 
-    # A request may give way to an equal one, for a new connection that has the same number.
+    # Compare the texts too: an equal request may be for a new connection that reuses the number.
     earlier = [(dial, change(dial, step.names_before)) for dial in was]
     for dial in now:
         if (entry := (dial, change(dial, step.names_after))) in earlier:
@@ -539,9 +573,9 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
 
 
 def pending_requests(queue: Any, show: Callable[[Any], str]) -> Iterator[str]:
-    """Yield what a node has asked of a network with programs, and is yet to happen.
+    """Yield a line for each pending request in a node's `queue`.
 
-    `show` words a segment. A request that is neither `Post` nor `Close` is a plain node's dial.
+    `show` formats a segment. A request that is neither `Post` nor `Close` is a plain node's dial.
     """
     for dial in (dial for request in queue for dial in sends_of(request)):
         if isinstance(dial, Post):

@@ -1,9 +1,13 @@
-"""Follow a program through the steps of a trace, and run it again to see what it is doing.
+"""Rerun a program along a trace, to find out what its tasks and timers are doing at each step.
 
-A local state remembers one way to reach it, which need not be the trace's. The two can differ in
-what a state omits, such as the line that set a timer. So a `Life` has the trace's own calls.
+Stored states omit such details as the line that set a timer. So a `Life` lists the calls (inputs)
+that the program has handled, and gives them again to a real instance. The result is a `Scene`:
+where each task waits, and which timers have fired.
 
-A `MergedSnapshot` is the program in a state of the network; its `variants` are local states that
+Each `LocalState` of a program remembers the call by which the search first reached it, its
+*derivation*. The trace may have come another way, so a `Life` prefers the trace's own calls.
+
+A `MergedSnapshot` is the program's part of a network state. Its `variants` are local states that
 differ only in the order of dicts.
 """
 
@@ -29,7 +33,10 @@ from .causes import Causes, ProgramWatch
 
 
 class Rerun(NamedTuple):
-    """A program that has handled `history`, and the number of garbage collections by then."""
+    """A real program instance that has handled the calls in `history`, kept to be continued.
+
+    `collections` is the number of garbage collections at that time.
+    """
 
     program: Any
     witness: Witness
@@ -37,10 +44,10 @@ class Rerun(NamedTuple):
     collections: int
 
     def can_continue(self, history: Sequence[Derivation]) -> bool:
-        """Return whether this program needs only the remaining calls of `history`.
+        """Return whether this instance can go on with the remaining calls of `history`.
 
-        Its own calls must begin that history. And no garbage collection may have happened since,
-        because finalizers could have changed it.
+        Its own calls must be a prefix of `history`. No garbage collection may have happened since,
+        because finalizers could have changed the instance.
         """
         last = len(self.history) - 1
         is_prefix = last < len(history) and history[last] is self.history[last]
@@ -53,12 +60,12 @@ class Life:
     def __init__(
         self, state: LocalState, history: Sequence[Derivation], reruns: list[Rerun] | None = None
     ) -> None:
-        """`reruns` holds at most one real program, left by an earlier `scene` to continue."""
+        """`reruns` holds at most one real program instance, left by an earlier life for reuse."""
         # Shared with the later lives, so that a long trace does not start afresh for each scene.
         self.reruns = [] if reruns is None else reruns
         self.state = state
         self.history = history
-        self.before_waits: Life | None = None  # if only time has passed since that life
+        self.before_waits: Life | None = None  # the earlier life, if only time has passed since
 
     @staticmethod
     def of(node: MergedSnapshot) -> Life:
@@ -74,13 +81,17 @@ class Life:
         return Life(node.variants[0], history[::-1])
 
     def leads_to(self, node: MergedSnapshot) -> bool:
-        """Return whether this life ends in `node`. A final "!" marks one that has raised."""
+        """Return whether this life ends in the state `node`.
+
+        The "!" that marks the digest of a program that has raised is ignored.
+        """
         return node.digest.removesuffix("!") in (self.state.digest, self.state.unordered_digest)
 
     def continued_to(self, node: MergedSnapshot) -> Life:
-        """Return a life that ends in `node`: this one, perhaps after a tick, or else the search's.
+        """Return a life that ends in the state `node`.
 
-        A new life after each tick would run all earlier inputs again for its scene.
+        That is this life if possible, extended by one passing of time if needed, which avoids
+        rerunning all inputs. Otherwise it is the life by which the search first reached `node`.
         """
         if self.leads_to(node):
             return self
@@ -94,11 +105,10 @@ class Life:
     def after(
         self, calls: Sequence[HandlerCall], end: MergedSnapshot, sent: Sequence[tuple[str, Any]]
     ) -> Life:
-        """Return the life after a step, in which the program is seen to send `sent`.
+        """Return this life extended by a step that makes `calls`, sends `sent`, and leads to `end`.
 
-        A trace has the step's `calls`, but not their choices. `runs_between` finds those that lead
-        to `end`, and uses `sent` to tell them apart. The first will do. If there is none, the
-        search's own way to `end` takes the place of the trace's.
+        A trace does not record the choices made within the calls, so `runs_between` searches for
+        choices that fit. If none do, the search's own path to `end` is used instead.
         """
         for runs, result in runs_between(self.state, calls, end, sent):
             return Life(
@@ -107,7 +117,7 @@ class Life:
         return Life.of(end)
 
     def failing(self, call: HandlerCall) -> Life:
-        """Return the life with a call that raises. Only the timers of its scene are reliable."""
+        """Return this life extended by a call that raises. Only its scene's timers are reliable."""
         return Life(self.state, [*self.history, Derivation(self.state, call, ())])
 
     @property
@@ -122,13 +132,12 @@ class Life:
 
     @cached_property
     def observed(self) -> tuple[Scene, Causes]:
-        """The scene and the causes.
+        """The `scene` and the `causes`, found by giving all calls to a real program instance.
 
-        States do not record that, so a real program gets the calls again while a `Witness` watches.
-        Garbage collection is held back, since finalizers would change the program.
+        Garbage collection is disabled meanwhile, since finalizers would change the program.
         """
         definition = self.state.definition
-        # Time alone changes a scene only by what the bounds of a clock cut off.
+        # If only time has passed, reuse the earlier scene, unless a bound may have stopped a clock.
         if self.before_waits is not None and not definition.precision.cuts:
             return self.before_waits.scene._replace(fates=(), started=()), Causes()
         with COPIES.uncollected():

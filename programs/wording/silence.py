@@ -1,8 +1,9 @@
-"""Say where a trace relies on a timer that `clock_limit` or `dormant_timers` keeps from firing.
+"""Warn if a counterexample may exist only because one of the user's settings silences a timer.
 
-A bound must not pass for a bug. It can cause a hang, since the timer would have ended the wait. It
-can also cause an order that real time forbids: a later timer fires, and the silent one does not.
-In any other trace, the silent timer is merely not due yet.
+The settings `clock_limit` and `dormant_timers` bound the search by keeping timers from firing. That
+can look like a bug in two ways. The program may hang, although the timer would have ended the wait.
+Or a later timer may fire while the silenced one does not, which real time forbids. In any other
+trace, the silenced timer is merely not due yet.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ FIXES = {"clock_limit": "raise clock_limit", "dormant_timers": "use clock_limit 
 def silence_notes(trace: Trace) -> Iterator[str]:
     """Yield a note for each program and setting without which the trace might be impossible.
 
-    The last scene's `silenced` pairs each setting that holds the clock back with its first timer;
-    those matter if the trace hangs while the program is up. Its `overtaken` is a dormant timer
-    whose deadline has passed, which matters in any trace.
+    `scene` describes a program at the trace's end. The timers in `scene.silenced` matter if the
+    trace hangs while the program is up. `scene.overtaken` is a dormant timer whose deadline has
+    passed, which matters in any trace.
     """
     end = trace.vectors[-1]
     last = trace.steps[-1] if trace.steps else None
@@ -34,14 +35,15 @@ def silence_notes(trace: Trace) -> Iterator[str]:
             continue  # to run the program again takes time
         scene = (Life.of(node) if last is None else lives_around(last)[1][name]).scene
         overtaken = scene.overtaken
-        # A step that raises leaves the state as it was, but its timer may have overtaken one.
+        # A step that raises leaves the state unchanged, but its timer may have passed a dormant
+        # one.
         if last and last.error and is_loop_timeout(last) and last.arguments["node"] == name:
             overtaken = (timeout_scene(last) or scene).overtaken
         is_hanging = trace.is_hang and name in programs_in(trace.model, end, only_up=True)
         needed = dict(scene.silenced) if is_hanging else {}
         if overtaken is not None:
             needed["dormant_timers"] = overtaken
-        # With a latency, the other clocks go on.
+        # With a network latency, the trace's time can pass this program's `clock_limit`.
         if (trace.time or 0) > scene.clock_limit:
             needed |= {key: timer for key, timer in scene.silenced if key == "clock_limit"}
         for setting, timer in needed.items():
@@ -49,10 +51,9 @@ def silence_notes(trace: Trace) -> Iterator[str]:
 
 
 def note(name: str, setting: str, timer: Timer | None) -> str:
-    """Word the warning for the program `name`, with the change that would test the trace.
+    """Return the warning that `setting` silences a timer of the program `name`, with a remedy.
 
-    `timer` is the one held back, and its `place` the line that set it. It is None if the clock has
-    reached its limit with no timer waiting.
+    `timer` is None if the clock has reached its limit with no timer waiting.
     """
     effect = (
         "has ended its clock" if timer is None else f"keeps its timer from {timer.place} silent"

@@ -1,8 +1,11 @@
-"""Point out a counterexample that a slow peer or network explains, and say how to get past it.
+"""Add advice to a counterexample that is caused only by a very slow peer or network.
 
-Without a `latency`, anything may take any time. So the shortest counterexample often lets a
-library's five-minute timeout beat the first packet, or dials a server that is still starting. Both
-are legal, but they hide the bug that the user came for.
+Unless the network has a `latency`, anything may take any time. So in the shortest counterexample, a
+five-minute timeout often fires before the first packet arrives. Or a client *dials* (connects to) a
+server that is still starting. Both are possible, but they hide the bug that the user is looking
+for. The advice says how to exclude them.
+
+One way is `--deviations 1` (*level 1*), which allows only one short delay or fault.
 """
 
 from __future__ import annotations
@@ -28,17 +31,17 @@ from .steps import (
     timeout_scene,
 )
 
-# Shorter timeouts do expire in practice, so code that fails on one needs no excuse.
+# Timeouts shorter than this do expire in practice, so they get no advice.
 MIN_SECONDS = 5
 
 
 class Advice(NamedTuple):
     note: str
-    deviations: int | None = None  # a level that leaves the execution out, if there is one
+    deviations: int | None = None  # a value of `--deviations` that excludes this execution
 
 
 class Race(NamedTuple):
-    """In `step`, `timer` fires although `loser` has been due for `seconds`."""
+    """A timer that fires in `step`, although the pending `loser` has waited for `seconds`."""
 
     step: TraceStep
     timer: Timer
@@ -47,7 +50,10 @@ class Race(NamedTuple):
 
 
 def slowness_advice(trace: Trace, has_latency: bool) -> list[Advice]:
-    """With a latency, the user has said how slow things may be, so no timer is remarked on."""
+    """Return the advice on an early dial and on a long timeout, where they apply to the trace.
+
+    With a latency, the user has said how slow things may be, so timeouts get no advice.
+    """
     found = [early_dial(trace), None if has_latency else long_timer(trace)]
     return [advice for advice in found if advice is not None]
 
@@ -63,17 +69,19 @@ def long_timer(trace: Trace) -> Advice | None:
     bound = "bound all delays, as with Network(latency=0.25)"
     if race.seconds > LONG_DELAYS[0]:
         return Advice(f"{fact} To look past this, check with --deviations 1, or {bound}", 1)
-    # Level 1 has such a delay too. Unless the timeout itself is the failure, it has revealed a bug.
+    # `--deviations 1` allows so short a delay too. Advise only if the timeout itself raises, since
+    # otherwise it has revealed a real bug.
     if race.step.error is not None:
         return Advice(f"{fact} To look past this, handle the timeout, or {bound}")
     return None
 
 
 def races(trace: Trace) -> Iterator[Race]:
-    """Yield each timer that fires while its node, or a peer of it, has something under way.
+    """Yield a `Race` for each timer that fires while its node or a peer has something pending.
 
-    Programs may each have their own clock. A thing's wait is counted from the latest of them, so a
-    reply that is sent after 30 s of work has not waited at all when a 30 s timeout fires.
+    Each program may have its own clock. A pending item's wait is counted from the clock that is
+    furthest ahead. So a reply that is sent after 30 s of work has not waited at all when a 30 s
+    timeout fires.
     """
     timeouts = {s.number for s in trace.steps if s.action == "timeout" and is_loop_timeout(s)}
     links = LinkSlots.of(trace.model)
@@ -95,7 +103,7 @@ def races(trace: Trace) -> Iterator[Race]:
         node = step.arguments["node"]
         clocks[node] = clocks[node] + scene.seconds if step.time is None else step.time
         now = max(now, clocks[node])
-        # Its own timers fire in order, and a periodic one now starts again.
+        # Forget this node's next timer: its timers fire in order, and a periodic one restarts now.
         due = {each: time for each, time in due.items() if each[:2] != (CLOCK, node)}
         near = {node, *(end.peer for end in links.connections(step.before) if end.node == node)}
         if timer := fired_timer(step):
@@ -105,7 +113,7 @@ def races(trace: Trace) -> Iterator[Race]:
 
 
 def under_way(step: TraceStep) -> Iterator[tuple[Pending, float]]:
-    """Yield what could happen before a step, with the seconds that it should take at most."""
+    """Yield each item that is pending before a step, with the seconds until it is due."""
     for each in pending_before(step):
         yield each, 0.0
     for node, life in lives_around(step)[0].items():
@@ -114,7 +122,10 @@ def under_way(step: TraceStep) -> Iterator[tuple[Pending, float]]:
 
 
 def early_dial(trace: Trace) -> Advice | None:
-    """Remark on a dial that a starting program refuses, unless a retry has got through."""
+    """Return advice if a server refuses a dial because it is still starting, or else None.
+
+    A refused dial is ignored if a retry has succeeded.
+    """
     refused: dict[tuple[str, str, int], TraceStep] = {}
     for step in trace.steps:
         request = served_request(step)
@@ -140,10 +151,10 @@ def early_dial(trace: Trace) -> Advice | None:
 
 
 def can_wait(trace: Trace, dial: TraceStep, work: Pending) -> bool:
-    """Return whether the natural run would hold a dial back until the server's `work` is done."""
+    """Return whether `--deviations` would normally delay a dial until the server's `work` ends."""
     if trace.deviations is not None:
         return any(deviation.step == dial.number for deviation in trace.deviations)
-    # It cannot if the client gives up while the server sleeps.
+    # The dial cannot wait if the client's timer is due before the server's sleep ends.
     timers = {each.node: wait for each, wait in under_way(dial) if each.action == CLOCK}
     return work.action != CLOCK or timers[work.node] < timers.get(dial.arguments["node"], inf)
 
@@ -158,7 +169,7 @@ def start_up_work(trace: Trace, dial: TraceStep, server: str, port: int) -> Pend
     client = dial.arguments["node"]
     for each, _ in under_way(dial):
         nodes = each.node, each.peer
-        # One that listens elsewhere and only has a timer has started: the port is wrong.
+        # A server that listens on another port, and only waits for a timer, has finished starting.
         is_routine = each.action == CLOCK and scenes[-1].ports
         if server in nodes and client not in nodes and not is_routine:
             return each

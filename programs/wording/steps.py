@@ -1,13 +1,13 @@
-"""The wording in traces of programs: their timers, their tasks, and who waits for what.
+"""Describe what a step does to an asyncio program's tasks, timers and files, for a printed trace.
 
-A state does not say what a program is doing. So its *life*, the list of its inputs along the trace,
-is run again. That gives a *scene*: where each task waits after the last input, which timers that
-input `fired`, by how many `seconds` it moved the clock, and the pending jobs and written files.
+A stored state does not say what a program is doing. So the program's *life*, the list of its inputs
+along the trace, is run again. That gives a *scene*: where each task waits after the last input,
+which timers have `fired`, how many `seconds` have passed, and the pending jobs and written files.
 
-The model knows only messages and timers as a program's inputs. So all that a program does by itself
-is a "timeout" step, and `step.consumed`, the name of the model's timer, tells three cases apart: a
-job runs, a paused loop resumes, or the clock advances. A loop pauses for an overlap, or because it
-never gets idle.
+The model knows only two kinds of input, messages and timers. So all that a program does by itself
+is a "timeout" step. `step.consumed` names the model's timer, which tells three cases apart: an
+executor job runs, a paused event loop resumes, or the clock advances. A loop pauses to let another
+input arrive while it is busy (an *overlap*), or because it never becomes idle.
 
 A trace's `vectors` are its states, from the initial one on. A `SlotChange` is one line below a
 step's headline.
@@ -63,25 +63,24 @@ def programs_in(model: Model, state: State, only_up: bool = False) -> dict[str, 
 def paused_programs(model: Model, state: State) -> list[str]:
     """Return the programs whose loop has paused so that an input can overlap."""
     programs = programs_in(model, state, only_up=True)
-    # Such a loop has the timer that resumes it. Variants differ only in dict order, so any will do.
+    # The timer PAUSED resumes such a loop. Variants differ only in dict order, so any will do.
     return [name for name, node in programs.items() if PAUSED in dict(node.variants[0].timers)]
 
 
 def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
-    """Return the lives of the programs before and after a step.
+    """Return the lives of the programs before and after a step, each by name.
 
-    Each life extends that of the previous step, and `lives` caches the pair on the step. So this
-    goes back to the last step that has one, and fills in the rest. A program that did not run keeps
-    the same object, which callers test with `is`.
+    The pair is cached in `step.lives`. Each life extends the previous step's, so earlier steps are
+    filled in first. A program that did not run keeps the same object, which callers test with `is`.
     """
-    missing = []  # a loop, since a trace may be longer than the stack is deep
+    missing = []  # no recursion, since a trace may be very long
     each: TraceStep | None = step
     while each is not None and not each.lives:
         missing.append(each)
         each = each.previous
     for each in reversed(missing):
         known = {} if each.previous is None else each.previous.lives[1]
-        # Where no known life ends in this state, as at the start, use the search's own way to it.
+        # If no known life ends in this state, as at the start, use the search's own path to it.
         before = {
             name: known[name].continued_to(node) if name in known else Life.of(node)
             for name, node in programs_in(each.model, each.before).items()
@@ -125,10 +124,10 @@ def is_loop_timeout(step: TraceStep) -> bool:
 
 
 def timeout_scene(step: TraceStep) -> Scene | None:
-    """Return the scene after a step that advances a program's clock; None for any other step.
+    """Return the program's scene after a "timeout" step, or None if the step only resumes a loop.
 
-    `step` must be a timeout. RESUMING has the timers that only continue a paused loop. A job gets a
-    scene too, so callers that word it differently ask `job_run_by` first.
+    It is also None for a node that is no program. A step that runs a job has a scene too, so
+    callers that treat jobs differently ask `job_run_by` first.
     """
     name = step.arguments["node"]
     if name not in programs_in(step.model, step.before) or step.consumed in (None, *RESUMING):
@@ -141,16 +140,16 @@ def timeout_scene(step: TraceStep) -> Scene | None:
 
 
 def fired_timer(step: TraceStep) -> Timer | None:
-    """Return the longest of a program's timers that a timeout fires; None for any other step."""
+    """Return the longest asyncio timer that fires in a program's "timeout" step, or else None."""
     if not is_loop_timeout(step) or job_run_by(step) or (scene := timeout_scene(step)) is None:
         return None
     return max(scene.fired, key=lambda timer: timer.seconds, default=None)
 
 
 def job_run_by(step: TraceStep) -> str | None:
-    """Return the function of the executor's job that a timeout runs, if it runs one.
+    """Return the function name of the executor job that a "timeout" step runs, or else None.
 
-    The timer's name has the job's position among those that were pending before the step.
+    The name of the model's timer has the job's position among the jobs pending before the step.
     """
     if not str(step.consumed).startswith(JOB):
         return None
@@ -170,7 +169,7 @@ def timeout_headline(step: TraceStep) -> str:
         return f"{name}: the job {job} runs"
     if (scene := timeout_scene(step)) is None:
         return f"{name} resumes"
-    # That action is the fault `early_timeouts`: a timer that should wait for messages does not.
+    # The fault `early_timeouts` fires a timer that should have waited for the messages in flight.
     early = " early, while a message is in flight" * (step.action == "timeout too early")
     # With the setting `tick`, the clock also stops between timers.
     if not scene.fired:
@@ -199,9 +198,9 @@ def timeout_badge(step: TraceStep) -> str:
 
 
 def task_moves(before: Scene, after: Scene) -> Iterator[str]:
-    """Yield the tasks that are cancelled or have ended, and those that wait for something else.
+    """Yield a line for each task that ends, is cancelled, is new, or waits for something else.
 
-    New tasks are among the latter. A wait's text is like "waits for the lock self.lock at a.py:7".
+    An example is "main waits for the lock self.lock at a.py:7".
     """
     old, new = ({wait.task: str(wait) for wait in scene.waits} for scene in (before, after))
     fates = dict(after.fates)
@@ -216,9 +215,9 @@ def task_moves(before: Scene, after: Scene) -> Iterator[str]:
 def file_changes(before: Scene, after: Scene) -> Iterator[PathText]:
     """Yield a phrase for each file that was written, renamed or deleted between two scenes.
 
-    A scene has the files that differ from the real disk, with None for a deleted one. It has no
-    operations, so a file that gets the data of a deleted one is taken to be renamed. A database's
-    bytes would tell the reader nothing, so its change is called a commit.
+    A scene has only the contents of changed files, with None for a deleted file. So a file that
+    gets the data of a deleted file is taken to be renamed. A change of an SQLite database is called
+    a commit, since its bytes would tell the reader nothing.
     """
     old, new = dict(before.files), dict(after.files)
     # The default `...` differs from None, so that the deletion of an untouched real file counts.
@@ -246,7 +245,7 @@ def pauses(step: TraceStep) -> bool:
 
 
 def task_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the tasks that a step begins, moves on or ends, its files, and whether it pauses."""
+    """Yield a step's lines on each program that ran: its timers, files, tasks, exit or pause."""
     before, after = lives_around(step)
     were_up = programs_in(step.model, step.before, only_up=True)
     are_up = programs_in(step.model, step.after, only_up=True)
@@ -279,11 +278,11 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def cut_starts(trace: Trace) -> Iterator[str]:
-    """Yield where each program has crashed within its first step, and the files that it left.
+    """Yield lines on each program that crashed while starting: its files, and the crash.
 
-    Programs start before the trace's step 1, so no step would show this. A call's `cut` is set if a
-    crash interrupts it. The call is then run again, without the checks for impure code, since only
-    its last send tells the `moment` of the crash in words.
+    Programs start before the trace's step 1, so no step would show this. `call.cut` is set if a
+    crash interrupted the call. The call is then run again, without the checks for impure code,
+    since only its last send describes the `moment` of the crash.
     """
     for name, node in programs_in(trace.model, trace.vectors[0]).items():
         life = Life.of(node)
@@ -295,7 +294,7 @@ def cut_starts(trace: Trace) -> Iterator[str]:
 
 
 def wait_records(trace: Trace, position: int) -> Iterator[dict[str, Any]]:
-    """Yield each task's entry for JSON, after `position` steps.
+    """Yield a JSON record of where each task waits after `position` steps.
 
     "at" is the innermost line of the user's code, and "inside" the library function that it has
     called, if any. "waits_for" is None for a task that is ready to run.

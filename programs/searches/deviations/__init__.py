@@ -1,14 +1,15 @@
-"""Search by deviations: all executions that differ from the natural run in at most K places.
+"""Check all executions of the user's programs in which at most K things go wrong.
 
-Real bugs lie a few delays or faults from a normal run. This search needs no bounds that make the
-states finite. `live/planned/` runs one plan. Read the modules here in this order:
+In the *natural run*, nothing goes wrong. A *deviation* is one departure from that run, such as a
+delay or a crash. Most real bugs need only a few, and this search needs no finite state space. A
+*plan* lists the deviations of one execution, and `live/planned/` runs it. Read in this order:
 
-* `levels.py` proposes the plans, the cheapest first.
-* `runner.py` executes one, and `outcomes.py` says what the search keeps of that.
-* `driver.py` joins those two for a command, and `workers.py` lets other processes run ahead.
-* `gate.py` gives the verdicts of `check --deviations`, on the evidence of `scrutiny.py`.
-* `repetitions.py` leaves out those that could only repeat others.
-* `epilogue.py` looks at the timers and deadlines that lie beyond the end of an execution.
-* `journeys.py` chooses the jumps that take deviations there.
-* `cluster.py` gets the outcomes of plans from the jobs of a sweep, in the format of `stored.py`.
+* `levels.py` proposes the plans, those with the fewest deviations first.
+* `runner.py` executes a plan, and `outcomes.py` says what the search keeps of the execution.
+* `driver.py` runs the search for a command, and `workers.py` executes plans in parallel.
+* `gate.py` gives the verdicts of `check --deviations`, with the extra checks of `scrutiny.py`.
+* `repetitions.py` skips redundant plans.
+* `epilogue.py` advances the clock to timers and deadlines beyond the end of an execution.
+* `journeys.py` advances the clock so that deviations can be tried near those timers.
+* `cluster.py` executes plans on Spark, and `stored.py` serializes their outcomes.
 """

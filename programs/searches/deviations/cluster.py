@@ -1,11 +1,16 @@
-"""Workers whose outcomes come from the jobs of a sweep, which Spark runs and a folder keeps.
+"""Run the executions of `sweep --deviations` as Spark jobs, and store their outcomes in a folder.
 
-A job is a plan, with as much of its subtree as fits into a few seconds. Its key covers all that the
-outcomes depend on. A violation or a rebuild changes that, and wastes the rest of a round of jobs.
-So rounds begin small, and grow for as long as nothing changes.
+That command tries all executions with a few delays or faults. A *plan* lists those of one
+execution. Each execution proposes further plans, so plans form a tree. A job runs one plan, and as
+much of its subtree as fits into a few seconds. A *fact* is something that a process has recorded
+for the verdict, such as a warning, and an outcome's `news` lists such facts.
 
-The main process walks the levels as it always does. After a kill it walks them again, and finds the
-outcomes stored. So the verdict depends neither on Spark nor on where a sweep was resumed.
+Jobs are submitted in batches, called *rounds*. A job's key covers all that its outcomes depend on.
+A violation or a rebuild of the model changes the keys, and wastes the rest of the round. So rounds
+begin small, and grow while nothing changes.
+
+The main process still takes the outcomes in its usual order. If it is killed, it starts over and
+finds them stored. So the verdict depends neither on Spark nor on where a sweep was resumed.
 """
 
 from __future__ import annotations
@@ -61,18 +66,22 @@ from .workers import (
     terms_of,
 )
 
-FIRST_ROUND = 32  # jobs for each slot; enough to be worth loading the model anew
+FIRST_ROUND = 32  # jobs for each Spark task slot; enough to be worth loading the model anew
 LARGEST_ROUND = 4_096  # jobs in all, whose outcomes the main process must hold at once
 GROWTH = 2
 SECONDS_BETWEEN_NOTES = 60
-MAX_MARKS_SENT = 5_000  # they travel with each task; the first ones are the most often met
+# The most already explored states (marks) to send with each task. The earliest are met most often.
+MAX_MARKS_SENT = 5_000
 SECONDS_PER_JOB = 1.0  # errs on the long side, so that the first tasks leave no slot idle
-JOB_SECONDS = MAX_TASK_SECONDS / 2  # after which a job leaves its open plans to later ones
+JOB_SECONDS = MAX_TASK_SECONDS / 2  # a job then leaves its remaining plans to later jobs
 
 
 @dataclass(frozen=True)
 class PlanJobs:
-    """The job function of one round. It has all that a fresh process needs to copy a runner."""
+    """The function that runs each job of one round.
+
+    Its fields let a fresh process rebuild the main process's `PlanRunner`.
+    """
 
     load: Callable[[], System]
     selected: tuple[str, ...]
@@ -80,16 +89,16 @@ class PlanJobs:
     terms: PlanTerms
     root: Plan
     level: int
-    known: frozenset[Hashable]  # the names of the main process's facts
-    marks: list[Entry]  # that it has accepted, and so before any plan of this round
+    known: frozenset[Hashable]  # the `fact_name`s of the main process's `knowledge`
+    marks: list[Entry]  # the states that the main process knew as explored before this round
 
     def __call__(self, job: Job) -> JobRow:
-        if not may_fork_unasked():  # asked here, since the driver's platform does not matter
+        if not may_fork_unasked():  # tested in the job, since only the executor's platform matters
             return {"error": "these jobs fork, which is safe only on Linux; use check --deviations"}
         try:
             return {"result": self.template(job.payload)}
         except ProcessDiedError as death:
-            vars(self).pop("template")  # only within `with_model` can it be started again
+            vars(self).pop("template")  # the process can be restarted only within `with_model`
             return {"error": f"a worker process {death}"}
         except BaseException:
             vars(self).pop("template", None)
@@ -97,7 +106,10 @@ class PlanJobs:
 
     @cached_property
     def template(self) -> ForkedFunction[Plan, str]:
-        """A process that has run the natural plan, and stays within that build of the model."""
+        """A forked process that runs jobs on one build of the model.
+
+        Before the fork, the plan without delays or faults is run once.
+        """
         builder = self.load().builder()
         assert isinstance(builder, NetworkBuilder)
         builder.prepare(Uses(merged_dicts=False))
@@ -120,7 +132,7 @@ class PlanJobs:
         if terms.longest_jump is not None:
             epilogues = Epilogues()
             epilogues.longest_jump = terms.longest_jump
-        # An execution asks only which properties are suspected, and not why.
+        # An execution reads only the names of the suspected properties, so no values are needed.
         ledger.suspicions = dict.fromkeys(terms.suspected)  # type: ignore[assignment]
         coverage = SearchCoverage(properties_write=not terms.trusts_properties)
         return PlanRunner(
@@ -129,7 +141,10 @@ class PlanJobs:
 
 
 class Template:
-    """Runs plans in copies of this process, since one that has returned None is of no more use."""
+    """Runs each job's plans in a fork of this process.
+
+    A fork that gives no outcome for a plan cannot be reused, so it is replaced by a fresh one.
+    """
 
     def __init__(self, jobs: PlanJobs, runner: PlanRunner) -> None:
         self.jobs = jobs
@@ -154,7 +169,8 @@ class Template:
             if outcome is not None:
                 has_news |= not outcome.news <= self.jobs.known
                 push(stack, outcome.branches, level)
-        # The next job may come earlier in the search, where this news would still be unknown.
+        # Discard a worker that has learned new facts. The next job may come earlier in the search
+        # order, where those facts are still unknown.
         if has_news:
             self.worker.process.close()
         return Subtree(self.facts, outcomes).to_text()
@@ -171,7 +187,10 @@ class Template:
 
 
 class SweepWorkers(PlanWorkers, SweptSearch):
-    """Keeps its jobs in a prepared `store`. `load` returns the model in any process."""
+    """Supplies the outcomes of plans by running Spark jobs, whose results are kept in `store`.
+
+    `store` must be prepared already. `load` returns the model in any process.
+    """
 
     def __init__(self, store: Store, load: Callable[[], System]) -> None:
         self.store = store
@@ -179,7 +198,7 @@ class SweepWorkers(PlanWorkers, SweptSearch):
         self.name_of = cache(fact_name)
         self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
         self.errors: dict[Plan, str] = {}
-        self.version: object = None  # what those are valid for
+        self.version: object = None  # the runner, terms and search for which `outcomes` is valid
         self.round_size = 0
 
     @override
@@ -205,8 +224,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
         if plan in self.errors:
             self.has_failed = True
             raise WorkerDied(self.errors[plan])
-        # A stored outcome may meet a main process that knows less than the one that asked for it.
-        # So its news is all that its worker knew.
+        # A stored outcome's `news` has all the facts that its worker knew, since a resumed main
+        # process may know less than the original did. Use the outcome only if no fact is new here.
         if outcome is None or not outcome.news <= self.known_to(runner):
             self.declined += 1
             return None
@@ -253,7 +272,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
                 log_note(f"{level_name(search)} has run {activity}", is_only_progress=True)
             heed()
 
-        # Spark's client changes the standard library's globals, which no program is to blame for.
+        # Check for changed globals now, and take a new baseline afterwards. Spark's client changes
+        # globals of the standard library, and no program should be blamed for that.
         builder.verify()
         try:
             answers = answers_to(self.store, jobs, execute, on_progress)
@@ -269,7 +289,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
 
     def next_size(self) -> int:
         slots = 1 if self.store.session is None else self.store.slots
-        # A plan that is left to the main process often changes the terms, or the model.
+        # Do not grow the round if the main process must run some plan itself. Such a plan often
+        # changes the job keys.
         growth = 1 if None in self.outcomes.values() else GROWTH
         self.round_size = min(LARGEST_ROUND, growth * self.round_size or FIRST_ROUND * slots)
         return self.round_size

@@ -1,8 +1,12 @@
-"""Run the levels of deviations for a command, in one turn or in several, and keep what they find.
+"""Run the search that tries all executions with a few delays or faults, and collect its findings.
 
-Deviations need a model of their own, in which all clocks advance together. So they have their own
-builder, and share only results with an exhaustive search or random runs. Each trace carries the
-system on which it replays.
+A delay or fault is called a *deviation*, and *level* K is all executions with K deviations. A
+*plan* lists the deviations of one execution. The search can run in several *turns*, so that a
+command can alternate it with another search. The model is *rebuilt* whenever a step shows that it
+lacks something, such as a finer clock.
+
+This search needs a model in which all clocks advance together. So it has its own model builder, and
+shares only results with other searches. Each trace carries the system on which it replays.
 """
 
 from __future__ import annotations
@@ -59,7 +63,9 @@ from .scrutiny import COMPARED, SearchCoverage
 from .workers import PlanWorkers, knowledge
 
 ENGINE = "deviations"  # as results and traces name it
-SPARE_STEPS = 50_000  # for a repeated search, since `steps` omits those that are taken twice
+# Extra steps for the search that `with_crash_trace` repeats, since `Driver.steps` does not count
+# repeated executions.
+SPARE_STEPS = 50_000
 UNRELIABLE = "the programs do not run on live objects as they do under the guards"
 ENDINGS = {
     End.REST: "at rest",
@@ -87,9 +93,10 @@ class Driver:
         is_thorough: bool = False,
         workers: PlanWorkers | None = None,
     ) -> None:
-        """`first` ends a turn at a violation. `show` gets the progress in words, and as a share.
+        """Prepare the search. With `first`, a turn ends at the first violation.
 
-        Only a driver that `is_thorough` gathers the evidence that a `holds` needs.
+        `show` gets the progress as text and as a fraction. With `is_thorough`, the driver also
+        gathers the evidence that a verdict of `holds` needs.
         """
         builder = system.builder()
         assert isinstance(builder, NetworkBuilder)
@@ -102,14 +109,14 @@ class Driver:
         self.coverage = SearchCoverage() if is_thorough else None
         self.epilogues = Epilogues() if is_thorough else None
         self.search = DeviationSearch(limit)
-        self.learned: Learned | None = None  # selects the model in which the natural run ended
-        self.steps_left = inf  # for a caller that has other searches to run
+        self.learned: Learned | None = None  # the model's configuration when the search (re)started
+        self.steps_left = inf  # a caller may lower this to save time for other searches
         self.leads = Leads()
         self.findings = Findings(on_unconfirmed=on_violation)
         self.announcer = None
         if on_violation is not None and not first:
             self.announcer = Announcer(builder, self.findings, on_violation, ENGINE)
-        # What all turns have done. `found` also has suspicions and unconfirmed failures.
+        # The results of all turns so far. `found` includes suspected and unconfirmed failures.
         self.found: dict[str, PropertyResult] = {}
         self.disagreements: tuple[str, ...] = ()
         self.latest: Result | None = None
@@ -134,7 +141,7 @@ class Driver:
         began = monotonic()
 
         def show(task: str, share: float) -> None:
-            if observe is not None:  # it has no states to count
+            if observe is not None:  # this search counts no states, hence the zeros
                 seconds = monotonic() - began
                 observe(Progress(0, 0, 0, depth=0, seconds=seconds, task=task, share_done=share))
 
@@ -171,7 +178,7 @@ class Driver:
         completed = search.completed_level
         is_endless = search.endings[End.CALM] or search.endings[End.STEP_BOUND]
         return Levels(
-            # Without a limit, the levels beyond the last that has executions are not worth naming.
+            # An unlimited search that has finished reports its last nonempty level.
             completed=None if completed < 0 else highest if completed == maxsize else completed,
             executions=tuple(search.done[level] for level in range(highest + 1)),
             endings={how: count for end, how in ENDINGS.items() if (count := search.endings[end])},
@@ -187,9 +194,10 @@ class Driver:
         skipped: Collection[str] = (),
         conclude: Callable[[RunLedger, Ending], Result] | None = None,
     ) -> Result:
-        """Run executions while `goes_on()`, for all properties but the `skipped` ones.
+        """Run executions while `goes_on()`, and check all properties but the `skipped` ones.
 
-        Without `conclude`, the result has only the properties of which something was found.
+        `conclude` builds the returned result. By default, that lists only properties with a
+        finding.
         """
         began = monotonic()
         self.leads = Leads()
@@ -233,7 +241,7 @@ class Driver:
         if fails_to_start(ledger.model):
             self.obstacle = "a node raises while it starts"
             run = SampledRun(ledger.graph, ledger.pending)
-            run.choices()  # the only step repeats the exception
+            run.choices()  # records the exception that the node raised at its start
             ledger.count(0)
             ledger.record(run)
             return Ending()
@@ -270,13 +278,13 @@ class Driver:
             except WorkerDied as error:
                 if all(map(runner.confirmer.is_goal, runner.ledger.counterexamples)):
                     raise
-                self.obstacle = str(error)  # which keeps the violations so far
+                self.obstacle = str(error)  # stop without raising, to keep the violations so far
 
     # ---- one plan --------------------------------------------------------------------------------
 
     def advance(self, runner: PlanRunner) -> None:
-        """Confirm the leads that are new, or else deal with the next plan. Raises StopSampling."""
-        if self.leads.is_interrupted:  # that was put off to confirm a lead
+        """Confirm any new failures (*leads*), or else run the next plan. Raises StopSampling."""
+        if self.leads.is_interrupted:  # Ctrl-C was deferred while a failure was confirmed
             raise KeyboardInterrupt
         if runner.confirmer.unexamined():
             self.confirm_leads(runner)
@@ -288,7 +296,7 @@ class Driver:
             self.execute(runner)
 
     def outcome_of_workers(self, runner: PlanRunner) -> PlanOutcome | None:
-        """Return the outcome of the next plan, unless this process has to run that itself."""
+        """Return a worker's outcome for the next plan, or None if the plan must run here."""
         search = self.search
         if self.workers is None or not search.stack[-1].moves or search.ignored:
             return None
@@ -298,7 +306,7 @@ class Driver:
         return outcome if not outcome.news or outcome.news <= knowledge(runner) else None
 
     def number_of(self, outcome: PlanOutcome) -> int | None:
-        """Return which execution of the search this is about to become, if it is a new one."""
+        """Return the number that this execution will get, from 1, or None if it is not counted."""
         search = self.search
         is_new = outcome.plan.level == search.level and search.counted is None
         return self.executions + 1 if is_new and outcome.end is not End.IMPOSSIBLE else None
@@ -312,7 +320,7 @@ class Driver:
         except CannotStart:
             search.branch([])
             return
-        except (HandlerError, Unrepeatable):  # the former while the nodes start
+        except (HandlerError, Unrepeatable):  # HandlerError: a node raised at its start
             raise NeedsGraph from None
         if self.is_outdated(execution.end, runner.live.executor.layout.learned):
             self.restart()
@@ -336,7 +344,7 @@ class Driver:
                 raise RebuildWith(NOTHING_LEARNED)
 
     def heed(self, ledger: RunLedger) -> None:
-        """Keep a long execution visible, and within the reach of Ctrl-C and the time limit."""
+        """Show progress during a long execution, and raise on Ctrl-C or at the time limit."""
         check_interrupt()
         ledger.show_progress()
         if ledger.seconds_left <= 0:
@@ -349,9 +357,9 @@ class Driver:
             raise StopSampling
 
     def is_outdated(self, end: End, learned: Learned) -> bool:
-        """Return whether a rebuild has changed the executions that are done.
+        """Return whether a rebuild of the model has invalidated the executions so far.
 
-        Most rebuilds only add steps that none of them has needed.
+        Most rebuilds do not, since they only add steps that no earlier execution needed.
         """
         if self.learned is None:
             self.learned = learned
@@ -380,20 +388,21 @@ class Driver:
     def confirm_leads(self, runner: PlanRunner) -> None:
         for leads in runner.confirmer.unexamined():
             runner.confirmer.examine(leads)
-            # One from an earlier build may have been dropped, and then deserves another try.
+            # Ignore these failures when the plan is run again. Exempt those found on an earlier
+            # build of the model: they may have been dropped, and deserve another try.
             layout = runner.ledger.model.layout
             self.search.ignored |= {lead.name for lead in leads if lead.layout is layout}
 
     # ---- results ---------------------------------------------------------------------------------
 
     def result_of(self, ledger: RunLedger, ending: Ending) -> Result:
-        self.findings.publish(is_urgent=True)  # the caller's own search may go on for long
+        self.findings.publish(is_urgent=True)  # now, since the caller's search may take long
         verdicts = found_verdicts(ledger, ending)
         result = make_result(self.builder, ENGINE, ledger.model, verdicts, Stats(complete=False))
         return with_discoveries(result, ledger)
 
     def with_crash_trace(self, result: Result) -> Result:
-        """Add the warning and the trace, if an execution has only logged an exception."""
+        """Return `result` with a warning and a trace, if a program has logged an exception."""
 
         def search(builder: NetworkBuilder) -> Result:
             again = Driver(
@@ -409,16 +418,16 @@ class Driver:
             again.steps_left = 2 * self.steps + SPARE_STEPS
             return again.take_turn()
 
-        if self.builder.class_nodes is None:  # it has had no turn
+        if self.builder.class_nodes is None:  # this driver has not run yet
             return result
         return with_crash_trace(result, self.builder, search)
 
     def added_to(self, result: Result) -> Result:
-        """Return another search's result with what the deviations have found.
+        """Return another search's `result`, merged with this driver's findings.
 
-        Their counterexample corrects a `holds`, since it may need clocks that advance together. It
-        also replaces a shorter one, which is seldom as close to a natural run. But two exceptions
-        may be two bugs.
+        A counterexample from this driver overrides a `holds`, since the bug may need clocks that
+        advance together. It also replaces a shorter counterexample, which is seldom as realistic.
+        But exceptions raised at different places are both kept, since they may be two bugs.
         """
         properties = dict(result.properties)
         for name, prop in self.found.items():
@@ -437,12 +446,12 @@ class Driver:
 
 
 def use_common_clock(builder: NetworkBuilder) -> None:
-    builder.prepare(Uses(merged_dicts=False))  # which forgets what another search has learned
+    builder.prepare(Uses(merged_dicts=False))  # discards what another search has learned
     builder.system = builder.system.with_learned(ANY_DELAYS)
 
 
 def place(prop: PropertyResult) -> str | None:
-    """Return where the exception is raised in which a property's trace ends, if it does."""
+    """Return the source location of the exception that ends a property's trace, or None."""
     error = prop.failure.trace.steps[-1].error if prop.failure else None
     return None if error is None else place_of(error)
 

@@ -1,17 +1,18 @@
-"""See what is still ahead when an execution is calm: slow timers, and deadlines that loops watch.
+"""Fast-forward the clock after an execution, to test slow timers and distant deadlines.
 
-A key that rotates after an hour lies 36,000 rounds away from a loop that wakes ten times a second.
-No execution can take those. So its *epilogue* lets the clock *jump* from one slow timer to the
-next, while the loops get a round for each jump. A deadline such as that of a lease has no timer, so
-if a program reads its clock, the jumps go on for about a month.
+`check --deviations` ends an execution once it is *calm*: only endless loops, such as heartbeats,
+still run. But an hourly key rotation lies 36,000 rounds away if a loop wakes ten times a second. So
+the execution gets an *epilogue*, in which the clock *jumps* from one slow timer to the next. The
+loops get one round for each jump. A lease may expire without any timer, so if a program reads its
+clock, the jumps go on for about a month.
 
-A jump is like a pause of all machines, which is no step of the model. It can break a correct
-program, whose heartbeats then seem to be missing. So a failure after a jump is never reported. The
-execution is run again with shorter jumps, up to the time of the failure, and at last with none:
+A jump is like a pause of all machines, which the model does not allow. It can break a correct
+program, whose heartbeats then seem to be missing. So a failure after a jump is not reported. The
+execution is run again up to the time of the failure, with shorter jumps, and at last with none:
 
-* if the failure goes away, the jumps have caused it;
-* if it happens without them, it is an ordinary violation;
-* if the steps run out first, the verdict gets a warning.
+* If the failure goes away, the jumps have caused it.
+* If it happens without jumps, it is an ordinary violation.
+* If the steps run out first, the verdict gets a warning.
 
 Times are in microseconds.
 """
@@ -32,13 +33,13 @@ from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.live.timers import Site, Timer
 from roamcheck.programs.runtime.precision import Precision
 
-SLOW_ROUNDS = 8  # of a slow loop; any further ones are routine
-# For deadlines, the clock stops at these times after the calm.
+SLOW_ROUNDS = 8  # the most rounds of a slow loop that an epilogue waits for
+# If a program reads its clock, the epilogue visits these times, counted from its start.
 STOPS = (HOUR // 60, HOUR // 6, 2 * HOUR, 48 * HOUR, FURTHEST)
-SHORTENING = 8  # of the jumps, after a failure
-FEW_JUMPS = 16  # are spent on a stop that need not be reached
-MANY_JUMPS = 100  # are spent to keep the timeouts from firing that a heartbeat renews
-BUSY_STEPS = 50  # after a jump, if the network does not become idle
+SHORTENING = 8  # after a failure, jumps are shortened by this factor
+FEW_JUMPS = 16  # the most jumps spent to reach an optional time
+MANY_JUMPS = 100  # the most short jumps spent to avoid firing a timeout that a heartbeat renews
+BUSY_STEPS = 50  # the most steps after a jump, if the network does not become idle
 LAST_STEPS = 20
 JUMPS = "once an execution is calm, the clock jumps ahead to the later timers and deadlines of {}"
 TOO_FAR = (
@@ -48,7 +49,10 @@ TOO_FAR = (
 
 
 class Epilogue:
-    """Continues a calm execution, in jumps of at most `longest`, and at least `until` that time."""
+    """The continuation of one calm execution, with clock jumps no longer than `longest`.
+
+    It goes on at least to the time `until`.
+    """
 
     def __init__(
         self, execution: Execution, precision: Precision, longest: float, until: int
@@ -61,16 +65,16 @@ class Epilogue:
         self.until = until
         self.began = self.schedule.now
         self.calm_length = len(self.run.taken)
-        self.rounds: Counter[tuple[str, Site]] = Counter()  # that have been awaited
-        if execution.appointment is not None:  # the same long way again would double the cost
+        self.rounds: Counter[tuple[str, Site]] = Counter()  # firings awaited, by node and site
+        if execution.appointment is not None:  # the execution has been to these timers already
             self.rounds.update({(timer.node, timer.site) for timer in execution.agenda.slow})
         slow = filter(self.is_slow, self.schedule.timers)
-        self.overdue = {t for t in slow if not self.rounds[t.node, t.site]}  # these must be seen
+        self.overdue = {t for t in slow if not self.rounds[t.node, t.site]}  # timers that must fire
         self.gentle = self.gentle_jump()
         self.fastest = min(self.periods(), default=inf)
         self.logged = {*precision.logged}
         self.greatest_jump = 0
-        self.amiss_since: int | None = None  # the stop from which an end would have failed
+        self.amiss_since: int | None = None  # the time since which `is_amiss` has held
         self.is_at_rest = False
         self.is_over = False  # the run has failed, come to rest, or left the bounds
 
@@ -108,7 +112,7 @@ class Epilogue:
                 self.amiss_since = (self.amiss_since or schedule.now) if self.is_amiss() else None
         if schedule.now == self.began:
             return
-        # Each loop gets to see what the last stop has brought.
+        # Run one more round of each loop, so that it can react to the last jump.
         self.reach(schedule.now + max(self.periods(), default=0), self.longest)
         for _ in range(LAST_STEPS):
             self.step()
@@ -127,7 +131,7 @@ class Epilogue:
         return [timer.duration for timer in seen if routine.fired[timer.site]]
 
     def is_amiss(self) -> bool:
-        """Return whether something is wrong that counts only at the end, such as a failed task."""
+        """Return whether the execution would fail if it ended now, e.g. because a task has died."""
         run = self.run
         is_unmet = any(unmet(prop, run) for prop in self.execution.goals.properties)
         return is_unmet or bool(run.observer.awaiting or run.observer.suspects_at_rest(run.state))
@@ -138,7 +142,7 @@ class Epilogue:
         return self.schedule.now if is_sudden else self.amiss_since or self.schedule.now
 
     def next_stop(self, stops: list[int]) -> tuple[int, float] | None:
-        """Return the next time that matters, and the longest jump on the way there."""
+        """Return the next time to advance to and the longest jump allowed, or None if done."""
         now = self.schedule.now
         within_reach = now + FEW_JUMPS * self.longest
         slow = [timer for timer in self.schedule.timers if self.is_slow(timer)]
@@ -147,7 +151,7 @@ class Epilogue:
         times = [t.due for t in needed] + [t.due for t in wanted if t.due <= within_reach]
         if self.until > now:
             times.append(self.until)
-        if not needed:  # which the jumps for a deadline could disturb
+        if not needed:  # long jumps to `stops` could disturb the needed timers
             times += [stop for stop in stops if now < stop <= within_reach]
         if not times:
             return None
@@ -165,11 +169,11 @@ class Epilogue:
         return self.greatest_jump // SHORTENING
 
     def is_too_far(self, time: int, longest: float) -> bool:
-        """Return whether the steps cannot last until then. A jump or a wait takes at least two."""
+        """Return whether `time` is over MOST_STEPS away, at two steps for each jump or wait."""
         return 2 * (time - self.began) > MOST_STEPS * max(longest, self.fastest)
 
     def gentle_jump(self) -> float:
-        """Return a length that lets no timeout fire which the loops have always renewed."""
+        """Return a jump length too short to fire any timeout that the loops keep renewing."""
         routine = self.execution.routine
         seen = filter(routine.has_seen, self.schedule.timers)
         renewed = (timer for timer in seen if not routine.fired[timer.site])
@@ -212,7 +216,7 @@ class Epilogue:
         self.is_over = has_mishap or not has_moved or self.has_crashed
 
     def conclude(self) -> None:
-        """Keep these steps in the execution only if they are a counterexample."""
+        """Record the epilogue's failure in the execution, or else remove the epilogue's steps."""
         run = self.run
         if not self.has_failed:
             del run.taken[self.calm_length :]
@@ -230,7 +234,7 @@ class Epilogue:
         return after_jump(self.execution, self.failure_time)
 
     def unseen(self) -> str | None:
-        """Name the timer for which the steps have run out, if they have for one."""
+        """Describe the earliest `overdue` timer that has not fired, or return None if all have."""
         pending = [timer for timer in self.schedule.timers if timer in self.overdue]
         return unfired(min(pending, key=lambda timer: timer.due)) if pending else None
 
@@ -259,19 +263,22 @@ def unfired(timer: Timer) -> str:
 
 
 class Epilogues:
-    """Gives each calm execution of a gate its epilogue, since that must not pass what is unseen."""
+    """Runs an epilogue after each calm execution, so that slow timers do not go untested."""
 
     def __init__(self) -> None:
         self.reset()
 
     def reset(self) -> None:
         self.longest_jump = inf  # shorter, once long ones have proved to break the programs
-        self.warning: str | None = None  # the first; more would not be worth their time
+        self.warning: str | None = None  # after the first warning, no more epilogues are run
 
     def follow(
         self, attempt: Callable[[Callable[[Execution], None]], Execution], precision: Precision
     ) -> Execution:
-        """Return the execution of a plan. `attempt` runs it, and lets its argument continue it."""
+        """Run an execution and its epilogue. If it fails after a jump, retry with shorter jumps.
+
+        `attempt(go_on)` runs the execution from the start, and calls `go_on` at its end.
+        """
         jump_limit = self.longest_jump
         until = 0
         suspicion = None
@@ -302,7 +309,7 @@ class Epilogues:
         longest: float,
         until: int,
     ) -> tuple[Execution, Epilogue | None]:
-        """Run a plan once. Return its epilogue too, if it needs one."""
+        """Call `attempt` once. Return the execution and its epilogue, or None for no epilogue."""
         latest: Epilogue | None = None
 
         def go_on(execution: Execution) -> None:
@@ -315,5 +322,5 @@ class Epilogues:
                     epilogue.complete()
 
         execution = attempt(go_on)
-        is_own = latest is not None and latest.execution is execution  # the guards repeat some
+        is_own = latest is not None and latest.execution is execution  # `attempt` may have rerun
         return execution, latest if is_own else None

@@ -1,7 +1,8 @@
-"""`check --deviations K`: decide what all executions with up to K deviations say of each property.
+"""Give each property its verdict in `check --deviations K`.
 
-That nothing has failed is not enough to pass. The levels must be complete, and must have put the
-property to the test. Even then it holds only within bounds, which the verdict names.
+That command runs all executions with up to K deviations (delays or faults), one *level* for each
+number. The absence of a failure is not enough to pass. Every level must be complete, and the
+executions must have exercised the property. Even then the verdict is bounded, and names its bounds.
 """
 
 from __future__ import annotations
@@ -68,7 +69,7 @@ def check_levels(check: Check, limit: int, workers: PlanWorkers | None) -> Resul
 
 
 class Gate:
-    """Judges what a thorough driver has seen."""
+    """Turns the findings and coverage of a `Driver` into a verdict for each property."""
 
     def __init__(self, driver: Driver) -> None:
         assert driver.coverage is not None
@@ -86,7 +87,7 @@ class Gate:
         return driver.search.completed_level == driver.limit and not is_disturbed
 
     def goes_on(self) -> bool:
-        # It is of most use before the higher levels have taken their time.
+        # Log the advice on library timers early, before the user has waited for the higher levels.
         if self.driver.housekeeping and not self.has_advised:
             self.has_advised = True
             log_note("\n".join(self.driver.housekeeping))
@@ -114,7 +115,7 @@ class Gate:
             levels=driver.levels(),
             notes=(*longer_delays(driver.limit), *driver.housekeeping),
         )
-        # With this, a `holds` gets the same warnings as after a search of states.
+        # An `Exploration` gives a `holds` the same warnings as after an exhaustive search.
         exploration = Exploration(
             NO_COUNTS,
             verdicts,
@@ -134,14 +135,17 @@ class Gate:
         return with_discoveries(result, ledger)
 
     def missed_moves(self, model: Model) -> Iterator[int]:
-        """Yield the listed moves that no execution has taken. An optional one is a deviation."""
+        """Yield the index of each environment step (*move*) that no execution has taken.
+
+        An optional move is taken only as a deviation.
+        """
         for index, step in enumerate(model.steps):
             is_taken = (step.action, step.arguments) in self.coverage.moves
             if step.kind is StepKind.ENVIRONMENT and not is_taken:
                 yield index
 
     def verdict(self, prop: Property) -> Verdict:
-        """Return the verdict on a property of which no execution has given a trace."""
+        """Return the verdict on a property that has neither a counterexample nor a witness."""
         driver = self.driver
         search = driver.search
         kind = prop.kind
@@ -168,6 +172,9 @@ class Gate:
 
 
 def longer_delays(limit: int) -> Iterator[str]:
-    """Say which timeouts no delay was long enough to fire, which a count does not suggest."""
+    """Yield a note on the delays that are too long for `--deviations limit`.
+
+    A long delay counts as several deviations, which the user may not expect.
+    """
     if 0 < limit <= len(LONG_DELAYS):
         yield f"a delay of more than {LONG_DELAYS[limit - 1]} s needs --deviations {limit + 1}"

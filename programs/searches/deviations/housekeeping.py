@@ -1,8 +1,10 @@
-"""Say so if a library's timer fills the natural run, as that of uvicorn does ten times a second.
+"""Advise the user to silence a library's periodic timer if it takes most steps of a run.
 
-The user has not written that loop, and cannot guess its name. The advice to silence it is given
-only if none of its rounds has sent anything. A library's heartbeat or polling loop does send, and
-without it the check would fail in vain, or pass without having seen the work.
+Uvicorn's timer, for example, fires ten times a second, which slows the search down. The user has
+not written that loop, and cannot guess its name.
+
+The advice is given only for a loop that has never sent anything. A heartbeat or polling loop does
+send. Silencing it could cause a false failure, or a pass that has skipped the real work.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from roamcheck.programs.live.timers import is_users
 
 
 def housekeeping_notes(natural: Execution) -> Iterator[str]:
-    """Yield the lines of a note, if such timers take most steps of the natural run."""
+    """Yield the lines of the advice, if library timers take most steps of the fault-free run."""
     routine = natural.routine
     rounds = 0
     by_class: defaultdict[type, set[str]] = defaultdict(set)

@@ -1,11 +1,15 @@
-"""Choose the jumps on the way to an appointment, and judge what fails after them.
+"""Fast-forward an execution to a distant timer, so that delays and faults can be tried there.
 
-A jump is no step of the model, and can break a correct program; see `epilogue.py`. So if the
-appointment's own execution fails, it is repeated with shorter jumps, and at last with none. Its
-branches keep the length that worked. If one of those fails, it is repeated without jumps at once.
+A *plan* describes one execution. A plan's *appointment* is a distant time at which something
+changes, such as a token's expiry. The clock *jumps* ahead to get there.
 
-A failure that neither goes away nor comes back gets a warning. An appointment that is merely too
-far away is an assumption of the verdict.
+A jump can break a correct program, whose heartbeats then seem to be missing. So if the execution
+that only goes to the appointment fails, it is repeated with shorter jumps, and at last with none.
+Plans that add a delay or fault keep the jump length that worked. If such a plan fails, it is
+repeated without jumps at once.
+
+A failure that can be neither confirmed nor refuted gets a warning. An appointment that is merely
+too far away is listed among the verdict's assumptions.
 """
 
 from __future__ import annotations
@@ -26,7 +30,10 @@ WARNING_KIND = "appointment"
 def travel(
     plan: Plan, run: Callable[[Plan, bool], Execution], precision: Precision, longest: float
 ) -> Execution:
-    """Return the execution of a plan with appointments. `run` is told whether it may jump."""
+    """Run a plan that has appointments, and retry it if it fails after a clock jump.
+
+    Return the execution that counts. `run(plan, may_jump)` executes the plan once.
+    """
     if plan.appointments[-1].longest_jump is None:
         plan = plan.with_longest_jump(int(min(longest, FURTHEST)))
     logged = dict(precision.logged)
@@ -43,11 +50,11 @@ def travel(
         plan = plan.with_longest_jump(execution.greatest_jump // SHORTENING)
     if suspect is None or (execution is not suspect and settles(execution, suspect)):
         return execution
-    # Such a walk takes seconds, and after one has failed, the others probably would.
+    # Try without jumps, unless that was inconclusive before: it takes seconds each time.
     if WARNING_KIND not in precision.warnings:
         walked = run(plan, False)
         if settles(walked, suspect):
-            if plan.ends_in_appointment and not faults_of(walked):  # no jumps would do
+            if plan.ends_in_appointment and not faults_of(walked):  # every jump length failed
                 walked.abandon()
             return walked
         suspicion = after_jump(suspect, suspect.schedule.now)
@@ -59,7 +66,7 @@ def travel(
 
 
 def settles(execution: Execution, suspect: Execution) -> bool:
-    """Return whether an execution has come as far as the one that has failed after its jumps."""
+    """Return whether the retry `execution` got far enough to judge the failure of `suspect`."""
     if execution.end not in (End.IMPOSSIBLE, End.LOST):
         return True
     return execution.plan.ends_in_appointment and execution.schedule.now > suspect.schedule.now

@@ -1,11 +1,13 @@
-"""Run all executions with no deviation, then all with one, and so on.
+"""Order the search: first the execution with no delay or fault, then all with one, and so on.
 
-Plans form a tree: an execution proposes those that branch from it. Level 2 of a cluster has
-millions, too many to keep. So this is iterative deepening. Each level walks the tree from its root,
-and repeats the few executions of lower levels to get their branches again.
+A *plan* lists the delays and faults (*deviations*) of one execution. Its *level* is their number,
+where an unlikely one counts as several. Each execution proposes further plans, its *branches*, so
+plans form a tree. Level 2 of a cluster has millions, too many to keep. So this is iterative
+deepening: each level walks the tree from its root, and repeats the few executions of lower levels
+to get their branches again.
 
-Any step may ask for a rebuild of the model, and Ctrl-C may come at any time. So a plan stays on the
-stack until its execution has been dealt with.
+A rebuild of the model or Ctrl-C may interrupt any execution. So a plan stays on the stack until its
+outcome has been processed.
 """
 
 from __future__ import annotations
@@ -29,13 +31,14 @@ class DeviationSearch:
         self.level = 0
         self.completed_level = -1
         self.done: Counter[int] = Counter()  # executions, by level
-        self.known = Counter({0: 1})  # those that have been proposed so far
-        self.known_at_first = 1  # of the present level, when it began
+        self.known = Counter({0: 1})  # the number of plans proposed so far, by level
+        self.known_at_first = 1  # `known[level]` when the current level began
         self.endings: Counter[End] = Counter()
-        self.bounds: set[str] = set()  # of the model, that have cut an execution off
+        self.bounds: set[str] = set()  # the model's bounds that have cut an execution off
         self.tried: set[tuple[int, int]] = set()
-        self.doubts: dict[str, str] = {}  # by property
-        # An execution that fails is run again, to go on beyond the `ignored` failures.
+        self.doubts: dict[str, str] = {}  # why a property cannot pass, by its name
+        # A plan that fails is run again, to go on beyond the failures in `ignored`. `counted` is
+        # its earlier outcome, kept so that the plan is counted only once.
         self.counted: PlanOutcome | None = None
         self.ignored: set[str] = set()
         self.repetitions = Repetitions(limit)
@@ -45,7 +48,7 @@ class DeviationSearch:
         return not self.stack
 
     def times_tried(self) -> list[tuple[float, float]]:
-        """Return the stretches in which a first deviation has been offered, in seconds."""
+        """Return the time intervals in which a first deviation has been tried, in seconds."""
         merged: list[list[int]] = []
         for first, last in sorted(self.tried):
             if merged and first <= merged[-1][1]:
@@ -72,7 +75,10 @@ class DeviationSearch:
         return True
 
     def accept(self, outcome: PlanOutcome) -> None:
-        """Be done with the next plan, whose execution has no lead left."""
+        """Record the outcome of the plan on top of the stack, and replace the plan by its branches.
+
+        Any failures of its execution must have been processed already.
+        """
         self.doubts = outcome.doubts | self.doubts
         self.bounds.update(outcome.bounds)
         self.tried.update(outcome.tried)
@@ -80,12 +86,15 @@ class DeviationSearch:
         self.branch(self.repetitions.sift(outcome) if is_last_level else outcome.branches)
 
     def branch(self, branches: list[Plan]) -> None:
-        """Replace a plan by those of its branches that this level needs."""
+        """Replace the plan on top of the stack by its branches, up to the current level.
+
+        If no plan is left, begin the next level.
+        """
         plan = self.stack.pop()
         self.counted = None
         self.ignored = set()
         if not plan.moves:
-            self.root = plan  # with its habits
+            self.root = plan  # keep what its execution has learned, such as endless timers
         if plan.level == self.level:
             self.known.update(each.level for each in branches)
         push(self.stack, branches, self.level)
@@ -103,12 +112,15 @@ class DeviationSearch:
 
 
 def push(stack: list[Plan], branches: list[Plan], level: int) -> None:
-    """Add the branches up to a level, each at its place in the order."""
+    """Push the branches whose level is at most `level`, and sort the stack by `urgency`."""
     if needed := [each for each in reversed(branches) if each.level <= level]:
         stack += needed
         stack.sort(key=urgency)
 
 
 def urgency(plan: Plan) -> tuple[int, bool]:
-    """The deepest plans go first, which keeps the stack small. Of those, short delays do."""
+    """Return a plan's sort key. The plan with the greatest key runs next.
+
+    Plans with more deviations go first, which keeps the stack small. Short delays break ties.
+    """
     return plan.cost, sum(plan.delays) <= MICROSECONDS + TOLERANCE

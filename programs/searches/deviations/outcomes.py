@@ -1,4 +1,7 @@
-"""What a search keeps of an execution. It is plain data, so another process can supply it."""
+"""Summarize one execution for the search that tries delays and faults (*deviations*).
+
+The summary is plain data, so a worker process can send it to the main process.
+"""
 
 from __future__ import annotations
 
@@ -26,17 +29,17 @@ NEVER_QUIESCENT = "it fails at the end of an execution whose timers prevent quie
 
 
 class PlanOutcome(NamedTuple):
-    plan: Plan  # with the habits that its execution has shown
+    plan: Plan  # updated with what the execution has shown, such as endless timers
     end: End
     steps: int
     branches: list[Plan]
-    doubts: dict[str, str]  # by property
-    bounds: list[str]  # of the model, that have cut the execution off
-    marks: Trail | None = None  # for `KnownStates`
+    doubts: dict[str, str]  # why a property cannot pass, by its name
+    bounds: list[str]  # the model's bounds that have cut the execution off
+    marks: Trail | None = None  # the visited states, to be added to `KnownStates`
     uses_time: bool = True  # whether a program may have learned the time after a deviation
-    steady_since: int | None = None  # see `programs/live/planned/cycles.py`
+    steady_since: int | None = None  # the time from which the execution is periodic
     news: frozenset[Hashable] = frozenset()  # what a worker has added to its `knowledge`
-    tried: tuple[tuple[int, int], ...] = ()  # the times between which it offers first deviations
+    tried: tuple[tuple[int, int], ...] = ()  # time intervals in which it proposes first deviations
 
 
 def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
@@ -63,13 +66,14 @@ def steady_since(execution: Execution, branches: list[Plan]) -> int | None:
 
 
 def undecided_reasons(execution: Execution, properties: list[str]) -> dict[str, str]:
-    """Return why each of some properties cannot pass, although it has not failed."""
+    """Return the properties that cannot pass although they have not failed, each with a reason."""
     doubts = dict.fromkeys(execution.goals.unjudged, UNJUDGED)
     if execution.end in DOUBTS:
         doubts = dict.fromkeys(properties, DOUBTS[execution.end])
     elif (timer := execution.starved) is not None:
         doubts = dict.fromkeys(properties, STARVED.format(node=timer.node, site=timer.site[0]))
-    # A bound may exclude deviations, but without the natural run nothing has been shown.
+    # A model's bound may cut off a run with deviations. But if it cuts off the run without any, the
+    # liveness properties that are still unmet there cannot pass.
     elif execution.end is End.CUT_OFF and not execution.plan.moves:
         unmet = execution.goals.unmet_since(len(execution.run.taken))
         doubts |= {prop.name: UNJUDGED for prop in unmet}

@@ -1,11 +1,12 @@
-"""Say how far a level has come, although nobody knows its size before it ends.
+"""Report the progress of the search by deviations (delays and faults), with an estimated total.
 
-A level begins with the plans that the lower levels have proposed. Its own executions then propose
-more, such as other lengths of their delay, which often doubles it. So the total is an estimate,
-and is called one: each plan that is left will propose as many as those that have run.
+*Level* K is all executions with K deviations, and its size is unknown until it ends. It begins with
+the executions that lower levels have proposed. These propose more, such as other lengths of their
+delay, which often doubles the level. The estimate assumes that each waiting execution will propose
+as many as the finished ones did on average.
 
-Their proposals propose again, but ever fewer. To sum that series at the rate so far would
-overshoot: halfway through a level of 157 executions, that gave 260, and this gives 137.
+The new executions propose yet more, but the estimate ignores that. Summing the whole series
+overshoots: halfway through a level of 157 executions, it gave 260, where this estimate gives 137.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from roamcheck.checker.support.text import plural
 
 from .levels import DeviationSearch
 
-SAMPLE_SIZE = 10  # the executions of a level before its branching means anything
+SAMPLE_SIZE = 10  # a level's size is estimated only after this many executions
 SECONDS_BEFORE_NOTE = 15
 MAX_SECONDS_BETWEEN_NOTES = 300  # a CI service may end a job that is silent for ten minutes
 
@@ -34,7 +35,7 @@ def estimated_size(search: DeviationSearch) -> int | None:
 
 
 def share_done(search: DeviationSearch) -> float:
-    """Return the part of the present level that has run, from 0 to 1."""
+    """Return the fraction of the current level that has run, from 0 to 1."""
     size = estimated_size(search) or search.known[search.level]
     return min(1, search.done[search.level] / max(size, 1))
 
@@ -53,9 +54,9 @@ def position(search: DeviationSearch) -> str:
 
 
 class WorkloadNotes:
-    """Logs the position at growing intervals, since a CI log has no bar.
+    """Logs the search's progress at growing intervals, since a CI log has no progress bar.
 
-    They are of wall time: the executions may run in other processes.
+    The intervals are in wall time, since the executions may run in other processes.
     """
 
     def __init__(self) -> None:
@@ -64,7 +65,7 @@ class WorkloadNotes:
         self.has_logged = False
 
     def log_if_due(self, search: DeviationSearch, longest: int) -> None:
-        """`longest` is the number of steps of the longest execution so far."""
+        """Log the progress if a note is due. `longest` is the longest execution's step count."""
         seconds = monotonic() - self.began
         if seconds < self.due or not search.done.total():
             return

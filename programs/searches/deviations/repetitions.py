@@ -1,16 +1,20 @@
-"""Leave out the plans of the last level whose executions could only repeat others.
+"""Skip redundant executions in the search that tries delays and faults (*deviations*).
 
-Each crash is tried at every point, with every ending, and for every length of the outage. But the
-client's reconnection loop is soon in the same state after most of those, and in each of its rounds.
-So a longer delay or outage is left out if another has gone on from the same `Fork`, and had no less
-of its time left. A loop that counts its attempts has a new state in each round, and gets them all.
+A *plan* lists the deviations of one execution, and its *level* is their number. Two kinds of plan
+are skipped, at the highest level only.
 
-The same deviation in a later round of a waiting run is an *echo*; see `live/planned/cycles.py`.
-Echoes wait until the first round's executions have shown how soon they are steady. A delay in the
-first round need not outlast more rounds once its state recurs, since an echo's does just that.
+The first is a longer delay or outage. A client that keeps reconnecting is in the same state after
+each attempt, so a longer outage shows nothing new. The state from which a plan prolongs a delay is
+its `Fork`. The plan is skipped if another has gone on from an equal fork, with at least as much of
+the delay left. A loop that counts its attempts never repeats a state, so all of its plans are run.
 
-States at two times are alike only while no program uses the time. If one does after a deviation,
-all plans that were left out on that ground are run after all.
+The second is an *echo*: the same deviation in a later round of a polling loop
+(`live/planned/cycles.py`). Echoes are put aside until the first round's executions show how soon
+they become periodic. A delay in the first round is not prolonged once its state recurs, since an
+echo covers that case.
+
+States at two different times are equivalent only if no program reads its clock. If a program does
+so after a deviation, all plans that were skipped on that ground are run after all.
 """
 
 from __future__ import annotations
@@ -25,19 +29,23 @@ from .outcomes import PlanOutcome
 
 
 class Repetitions:
-    """Serves the level `limit`. A plan of a lower one has further branches, which differ."""
+    """Filters redundant plans out of the highest level, `limit`.
+
+    Plans of lower levels are all run, since even equivalent ones propose different further plans.
+    """
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self.is_time_used = False
-        self.least_elapsed: dict[Hashable, int] = {}  # by the fork of a plan
-        self.fork_times: defaultdict[Hashable, list[int]] = defaultdict(list)  # in first rounds
-        self.steady_since: dict[int, float] = {}  # by family
+        self.least_elapsed: dict[Hashable, int] = {}  # the least `Fork.elapsed` seen, by fork
+        # Of first-round plans.
+        self.fork_times: defaultdict[Hashable, list[int]] = defaultdict(list)
+        self.steady_since: dict[int, float] = {}  # when executions become periodic, by echo family
         self.echoes: list[Plan] = []
-        self.shifted: list[Plan] = []  # that repeat another at a different time
+        self.shifted: list[Plan] = []  # skipped plans that repeat another at a different time
 
     def sift(self, outcome: PlanOutcome) -> list[Plan]:
-        """Return the branches of an execution that are needed now."""
+        """Record an execution's outcome, and return the plans it proposes that must run now."""
         self.is_time_used |= outcome.uses_time
         if (echo := outcome.plan.echo) is not None:
             since = inf if outcome.steady_since is None else outcome.steady_since
@@ -45,7 +53,7 @@ class Repetitions:
         return self.needed(outcome.branches)
 
     def remaining(self) -> list[Plan]:
-        """Once all others have been run, return the plans that have turned out to be needed."""
+        """Return the postponed plans that must run after all. Called once no other plan is left."""
         plans: list[Plan] = []
         for plan in self.echoes:
             echo = plan.echo
@@ -62,7 +70,7 @@ class Repetitions:
         return [plan for plan in plans if plan.level != self.limit or self.admit(plan)]
 
     def admit(self, plan: Plan) -> bool:
-        """Return whether to run a plan now. If not, keep it for as long as it may be needed."""
+        """Return whether to run a plan now. A plan that may be needed later is put aside."""
         if plan.echo is not None and plan.echo.shift:
             self.echoes.append(plan)
             return False
@@ -75,7 +83,7 @@ class Repetitions:
         is_known = [self.least_elapsed.get(key, inf) <= elapsed for key in keys]
         for key in keys:
             self.least_elapsed[key] = min(elapsed, self.least_elapsed.get(key, elapsed))
-        # The first round is run in any case, since it decides on the echoes.
+        # A first-round plan has a stricter test, since its outcome decides which echoes are needed.
         if plan.echo is not None:
             return self.admit_in_first_round(plan, plan.fork, plan.echo)
         if any(is_known) and not is_known[0]:
@@ -95,5 +103,5 @@ class Repetitions:
 
 
 def future_of(plan: Plan, fork: Fork) -> Hashable:
-    """Return what decides how a plan goes on from its fork, besides the state."""
+    """Return a key for all that determines a plan's execution after `fork`, besides the state."""
     return fork.held, plan.length - fork.elapsed, plan.cost, plan.habits

@@ -1,4 +1,9 @@
-"""Execute plans on one build of the model, in the main process or in a worker."""
+"""Run single executions for the search that tries delays and faults (*deviations*).
+
+A *plan* lists the deviations of one execution, and its *level* is their number. The main process
+and each worker have a `PlanRunner`. In `check --deviations`, an execution also gets an *epilogue*,
+which fast-forwards the clock to test slow timers.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +41,10 @@ class PlanRunner:
         coverage: SearchCoverage | None,
         epilogues: Epilogues | None,
     ) -> None:
-        """A search that may claim a `holds` gives the `coverage` and `epilogues` that it needs."""
+        """Set up one build of the model for running plans.
+
+        Only a search that can report `holds` passes `coverage` and `epilogues`, which add checks.
+        """
         self.ledger = ledger
         self.limit = limit
         self.epilogues = epilogues
@@ -55,7 +63,10 @@ class PlanRunner:
         ignored: Collection[str] = (),
         on_step: Callable[[int], None] = lambda _: None,
     ) -> Execution:
-        """Run a plan during the search of `level`, and go on after the `ignored` failures."""
+        """Run a plan and return its execution. `level` is the level that is being searched.
+
+        A failure of a property in `ignored` does not end the execution.
+        """
         run_plan = partial(self.run_plan, level=level, ignored=ignored, on_step=on_step)
         precision = precision_in(self.live.builder)
         if self.epilogues is not None and plan.appointments:
@@ -65,7 +76,7 @@ class PlanRunner:
         assumptions = [UNREACHED.format(place=place) for place in execution.unreached]
         if execution.margins is not None and execution.margins.has_gaps:
             assumptions.append(UNWATCHED)
-        for text in assumptions:  # these name no node, so any program may state them
+        for text in assumptions:  # these concern no particular node, so use the first program
             precision.assume(precision.surroundings.programs[0], text)
         return execution
 
@@ -93,7 +104,7 @@ class PlanRunner:
         )
 
         def attempt(go_on: Callable[[Execution], None]) -> Execution:
-            """Repeat the plan for as long as that corrects its habits."""
+            """Run the plan, and rerun it until its `habits` (e.g. endless timers) stop changing."""
             nonlocal plan
             while True:
                 execution = live.guarded(run, begin, plan, go_on)
@@ -101,10 +112,11 @@ class PlanRunner:
                     return execution
                 plan = plan._replace(habits=execution.habits)
 
-        # A plan of a lower level only yields its branches again.
+        # A plan of a lower level is rerun only for the plans that it proposes, so skip its
+        # epilogue.
         if self.epilogues is None or plan.level < level:
             return attempt(lambda _: None)
-        if plan.ends_in_appointment:  # its epilogue would repeat that of its proposer
+        if plan.ends_in_appointment:  # the plan that proposed this one has had the same epilogue
             execution = attempt(lambda _: None)
         else:
             execution = self.epilogues.follow(attempt, precision_in(live.builder))
@@ -113,7 +125,10 @@ class PlanRunner:
         return execution
 
     def add_marks(self, outcome: PlanOutcome) -> PlanOutcome:
-        """Learn an accepted execution's states. Return it as it ends with all that are known."""
+        """Add the states that an execution has visited to `known`, and return its outcome.
+
+        If one of the states was known already, the outcome is adjusted as if it had stopped there.
+        """
         join = outcome.marks and self.known.add(outcome.marks)
         if not join:
             return outcome
@@ -132,12 +147,15 @@ def run(
 
 
 def failing(execution: Execution) -> list[str]:
-    """Return the properties for which an execution has a lead."""
+    """Return the properties that an execution has violated, or is suspected to violate."""
     return [*execution.run.failures, *execution.goals.suspected]
 
 
 def lead_of(execution: Execution, name: str, ledger: RunLedger) -> Lead:
-    """Return a failure or suspicion as it is. To shrink it would add deviations."""
+    """Return a `Lead`, a failure that awaits confirmation, for the property `name`.
+
+    The lead is not marked for shrinking, since dropping steps would add deviations.
+    """
     run = execution.run
     calm = execution.goals.suspected.get(name)
     turns = run.turns if calm is None else run.turns[: execution.goals.unmet[name].start]

@@ -1,11 +1,12 @@
-"""A sampled run may miss a failure, since it claims nothing. An execution of a gate may not.
+"""Check the executions of `check --deviations` closely enough to justify a verdict of `holds`.
 
-So these runs give up the short cuts of `search`. Every property is evaluated properly in every
-state, and the profile hook sees every step, so that no code runs unknown to the guards.
+The random runs of `search` claim nothing, so they take shortcuts that may miss a failure. Here
+every property is fully evaluated in every state. The profile hook also watches every step, so that
+the *guards*, which detect side effects and nondeterminism, know all code that runs.
 
-Two faults show only by comparison: a program that does something else on the same inputs, and a
-property that changes the real node that it is given. For those, a sample of the executions is run
-again with and without properties, and the nodes must end in the same states.
+Two mistakes show only by comparison: a program that behaves differently on the same inputs, and a
+property that mutates the node that it is given. So a sample of the executions is run again, with
+and without properties, and the nodes must end in the same states.
 """
 
 from __future__ import annotations
@@ -33,8 +34,8 @@ from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun
 
-COMPARED = frozenset(4**n for n in range(16))  # the numbers of the executions in the sample
-COMPARED_STEPS = 300  # of each; a longer one mostly repeats the rounds of its timers
+COMPARED = frozenset(4**n for n in range(16))  # the 1st, 4th, 16th... executions are run again
+COMPARED_STEPS = 300  # the steps compared in each execution; later ones mostly repeat timer rounds
 WRITES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", "DELETE_SUBSCR"})
 
 
@@ -44,10 +45,10 @@ class SearchCoverage:
 
     has_states: bool = False
     triggered: set[str] = field(default_factory=set)  # each `leads_to` whose premise has held
-    reached: set[str] = field(default_factory=set)  # the goals, in a hunt
-    moves: set[Hashable] = field(default_factory=set)  # that were taken, by action and arguments
+    reached: set[str] = field(default_factory=set)  # the reachability goals met; only for hunts
+    moves: set[Hashable] = field(default_factory=set)  # the environment steps taken
     events: set[tuple[str, str]] = field(default_factory=set)  # as a compiler's `events_seen`
-    properties_write: bool = False  # if so, a node is built anew once a property has seen it
+    properties_write: bool = False  # if true, a node is rebuilt after a property has seen it
 
 
 class ThoroughObserver(ProgramObserver):
@@ -84,7 +85,7 @@ def scrutinized_model(
     guards = executor.objects.classes.guards
     assert isinstance(guards, OwningGuards)
     guards.live_watch.sees_all_code = True
-    # The warnings ask the guarded model's compiler what has happened.
+    # Share these records with the compiler, since the warnings are derived from its copies.
     compiler = builder.compiler
     assert compiler is not None
     coverage.events |= compiler.events_seen
@@ -106,11 +107,15 @@ class Scrutiny:
 
     @property
     def is_outdated(self) -> bool:
-        """Whether the executions so far have let the properties change their nodes."""
+        """Whether the executions so far are invalid, because a property has mutated a node."""
         return self.executor.trusts_properties and self.coverage.properties_write
 
     def examine(self, run: LiveRun, is_sampled: bool) -> None:
-        """Add an execution to the coverage. Raises ModelError, or NeedsGraph if in doubt."""
+        """Add an execution to the coverage, and test that it is repeatable.
+
+        That test is made if `is_sampled` or `compares_all`, and raises NeedsGraph if it fails.
+        Raises ModelError if a guard objects.
+        """
         coverage = self.coverage
         steps = (self.executor.model.steps[index] for index, _ in run.taken)
         moves = (step for step in steps if step.kind is StepKind.ENVIRONMENT)
@@ -125,11 +130,14 @@ class Scrutiny:
             raise NeedsGraph
 
     def follow(self, run: LiveRun, steps: int) -> None:
-        """Take a run's first steps on the guarded model, which guards the properties too."""
+        """Repeat a run's first steps with all guards on, which also checks the properties' code."""
         self.confirmer.spot_check(run, steps, self.live.ledger.pending)
 
     def is_repeatable(self, run: LiveRun) -> bool:
-        """Return whether equal inputs give equal nodes. Note it if the properties change them."""
+        """Return whether replaying the run's inputs always gives the same node states.
+
+        A difference that only the properties cause is allowed, and sets `properties_write`.
+        """
         try:
             again = LiveRun.replay(
                 self.live.observer, run.origin, run.turns[:COMPARED_STEPS], name=""
@@ -149,7 +157,10 @@ class Scrutiny:
 
 
 def last_form(node: LiveState) -> Form:
-    """Freeze a node's object and discard it, so that the next one is built from its inputs."""
+    """Return a comparable snapshot of a node's object, and discard the object.
+
+    The next call then rebuilds the object from the node's inputs.
+    """
     node.restore()
     form = node.live.form()
     node.spoil()

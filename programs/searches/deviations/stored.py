@@ -1,6 +1,8 @@
-"""Plans and their outcomes as JSON, for the folder of a sweep.
+"""Serialize the results of `sweep --deviations` as JSON, for the sweep's output folder.
 
-A stored file may come from anywhere, so it is no pickle: it can name only the records and
+A *plan* lists the delays and faults of one execution, and an *outcome* summarizes that execution.
+
+A stored file is untrusted, so pickle is not used. The JSON can name only the records and
 enumerations that outcomes are made of. `Point(3, None)` is stored as `["Point", 3, null]`.
 """
 
@@ -22,7 +24,7 @@ from .outcomes import PlanOutcome
 CONTAINERS: dict[str, Callable[[Iterable[Any]], object]] = {
     kind.__name__: kind for kind in (tuple, list, frozenset, dict)
 }
-# Found by looking, so that a new part of an outcome cannot be forgotten here.
+# The named tuples and enums that may be stored. Scanning the modules finds new ones too.
 RECORDS: dict[str, Callable[..., object]] = {
     kind.__name__: kind
     for module in (plans, known_states, outcomes)
@@ -32,7 +34,10 @@ RECORDS: dict[str, Callable[..., object]] = {
 
 
 class Subtree(NamedTuple):
-    """The result of one job. Its facts, and the `news` of its outcomes, are `fact_name`s."""
+    """The result of one Spark job: the outcomes of a plan and of plans derived from it.
+
+    `facts`, and the `news` of each outcome, hold hashes made by `fact_name`.
+    """
 
     facts: frozenset[Hashable]  # what the worker knew before its first plan
     outcomes: dict[Plan, PlanOutcome | None]
@@ -43,7 +48,7 @@ class Subtree(NamedTuple):
 
     @classmethod
     def from_text(cls, text: str) -> Subtree:
-        """Raises ValueError."""
+        """Parse the JSON of `to_text`. Raises ValueError if it is malformed."""
         try:
             data = json.loads(text)
             if data["format"] not in (formats.OUTCOMES, formats.OUTCOMES_1):
@@ -57,9 +62,10 @@ class Subtree(NamedTuple):
 
 
 def fact_name(fact: Hashable) -> str:
-    """A fact may hold any of the user's values, but is only ever compared, so a hash will do.
+    """Return a hash that stands for a *fact*, such as a warning that a worker has recorded.
 
-    If its text differs between processes, the main process merely runs more plans itself.
+    A fact may hold any user value, but is only ever compared, so a hash will do. If its `repr`
+    differs between processes, the main process merely runs more plans itself.
     """
     return signature(repr(fact))
 

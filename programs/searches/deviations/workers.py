@@ -1,11 +1,12 @@
-"""Let other processes execute plans, so that the result does not depend on how many there are.
+"""Run the search that tries delays and faults in several processes, with the same result as in one.
 
-A worker only *speculates*. The main process still takes the plans one by one, in its own order,
-and uses a worker's outcome if the execution has left no mark on the verdict. Otherwise it runs that
-plan itself. So failures, warnings and assumptions all arise in one process, and need no merging.
+A *plan* lists the delays and faults of one execution. Workers only run plans *speculatively*. The
+main process still takes the plans one by one, in its own order. It uses a worker's outcome if the
+execution cannot affect the verdict, and otherwise runs the plan itself. So failures, warnings and
+assumptions all arise in one process, and need no merging.
 
-An execution leaves a mark if it fails, raises, changes the `PlanTerms`, or adds to the `knowledge`.
-Most do none of that: they run code that an earlier one has run, in another order.
+An execution can affect the verdict if it fails, raises, changes the `PlanTerms`, or records a new
+*fact*, such as a warning (see `knowledge`). Most executions only run known code in another order.
 """
 
 from __future__ import annotations
@@ -36,16 +37,17 @@ from .levels import DeviationSearch, push
 from .outcomes import PlanOutcome, outcome_of
 from .runner import PlanRunner, failing
 
-WALKED_PER_USE = 16  # of a forecast; with fewer plans waiting or running, it is always fresh
+# `forecast`, the list of the next plans, is used once for every 16 plans walked to make it.
+WALKED_PER_USE = 16
 
 
 class PlanTerms(NamedTuple):
     """What an outcome depends on, besides the plan, the level and the user's code."""
 
     limit: int
-    sought: frozenset[str]  # the properties that have no trace
+    sought: frozenset[str]  # the properties with no counterexample or witness yet
     suspected: frozenset[str]
-    settings: frozenset[Hashable]  # of the model, as far as they change what a step does
+    settings: frozenset[Hashable]  # the model's settings that change what a step does
     trusts_properties: bool
     longest_jump: float | None  # None if executions get no epilogue
 
@@ -65,13 +67,16 @@ def terms_of(runner: PlanRunner) -> PlanTerms:
 
 
 def knowledge(runner: PlanRunner) -> frozenset[Hashable]:
-    """Name all that executions have left behind for the verdict, alike in every process."""
+    """Return the facts recorded so far that can affect the verdict, such as warnings and coverage.
+
+    A fact has the same form in every process.
+    """
     builder = runner.live.builder
     nodes = builder.class_nodes
     assert isinstance(nodes, ProgramNodes)
     layout = runner.live.executor.layout
     guards = nodes.guards
-    # Each attribute of the records is taken, so that a new one cannot be forgotten here.
+    # Use `vars`, so that a new attribute is included automatically.
     records = {
         **vars(nodes.precision),
         **(vars(runner.scrutiny.coverage) if runner.scrutiny else {}),
@@ -81,7 +86,7 @@ def knowledge(runner: PlanRunner) -> frozenset[Hashable]:
         "dropped": layout.dials_dropped_here,
     }
     facts = (fact for name, value in records.items() for fact in facts_in((name,), value))
-    # Only code under test is scanned. Which of the checker's own has run depends on its caches.
+    # Count only code under test. Which of the checker's own functions run depends on its caches.
     ran = (code for key, code in guards.executed.items() if key in guards.shared.scan.code)
     return frozenset([*facts, *map(code_name, ran)])
 
@@ -91,11 +96,14 @@ def code_name(code: CodeType) -> tuple[str, int, str]:
 
 
 def facts_in(path: tuple[Hashable, ...], value: Any) -> Iterator[Hashable]:
-    """Yield the members of a growing collection, or a text or flag once it is set."""
+    """Yield a fact for each member of a collection, or one fact for a truthy string or flag.
+
+    Each fact is a tuple that begins with `path`.
+    """
     if isinstance(value, Mapping):
         for key, member in value.items():
             yield *path, key
-            if isinstance(member, set):  # any other value is the first of its kind, in words
+            if isinstance(member, set):  # other values are only example texts for their key
                 yield from facts_in((*path, key), member)
     elif isinstance(value, set | list):
         yield from ((*path, member) for member in value)
@@ -112,7 +120,10 @@ class Speculator:
         self.known = knowledge(runner)
 
     def outcome(self, plan: Plan, level: int) -> PlanOutcome | None:
-        """Return None if the main process must run this plan. The worker is then of no more use."""
+        """Run a plan and return its outcome, or None if the main process must run the plan itself.
+
+        After None, this worker must not be reused.
+        """
         runner = self.runner
         try:
             execution = runner.execute(plan, level)
@@ -124,11 +135,12 @@ class Speculator:
             outcome = outcome_of(execution, runner.live)
         except MemoryError:
             raise
-        except BaseException:  # such as a refusal or a rebuild; the main process will meet it too
+        except BaseException:  # e.g. a model error or rebuild, which the main process will meet too
             return None
         if terms_of(runner) != self.terms:
             return None
-        # An execution does not notice what an earlier one has added, so all of that counts again.
+        # Report all facts added since this worker started. If an earlier execution has added a
+        # fact, there is no telling whether this execution would have added it too.
         return outcome._replace(news=knowledge(runner) - self.known)
 
 
@@ -139,9 +151,9 @@ class PlanWorkers(ABC):
     def outcome(
         self, runner: PlanRunner, search: DeviationSearch, heed: Callable[[], None]
     ) -> PlanOutcome | None:
-        """Return the outcome of the next plan under the runner's terms, or None if there is none.
+        """Return a worker's outcome for the search's next plan, or None if it has no usable one.
 
-        `heed` is called while this waits, and raises to end that. Raises WorkerDied.
+        `heed` is called repeatedly during the wait, and may raise to abort it. Raises WorkerDied.
         """
 
     @abstractmethod
@@ -154,7 +166,7 @@ def open_plans(
 ) -> Iterator[Plan]:
     """Yield the plans without an outcome, in the order in which the search will ask for them.
 
-    One that ran sooner would lack the known states of those before it, and so run further.
+    Order matters: an execution stops early at states that earlier executions have explored.
     """
     stack = [*stack]
     while stack:
@@ -166,17 +178,17 @@ def open_plans(
 
 
 class ForkedWorker:
-    """A copy of the main process, as that was when this got its first plan."""
+    """A worker process, forked from the main process when it gets its first plan."""
 
     def __init__(self, runner: PlanRunner) -> None:
         self.runner = runner
         self.speculator: Speculator | None = None
         self.process = ForkedFunction(self.answer)
         self.is_stale = False  # if so, a new copy takes its place
-        self.sent = len(runner.known.entries)  # it has so many of the marks
+        self.sent = len(runner.known.entries)  # how many explored states the worker has been given
 
     def request(self, plan: Plan, level: int) -> tuple[Plan, int, list[Entry]]:
-        """Return what to send to the process, with the marks that it lacks."""
+        """Return the request to run a plan, with the explored states that the worker lacks."""
         entries = self.runner.known.entries[self.sent :]
         self.sent += len(entries)
         return plan, level, entries
@@ -193,7 +205,7 @@ class ForkedWorker:
 
 
 class ForkedWorkers(PlanWorkers):
-    """Up to `count` workers, once the search has lasted `patience` seconds."""
+    """A pool of up to `count` forked workers, which starts after `patience` seconds."""
 
     def __init__(self, count: int, patience: float = 0) -> None:
         self.count = count
@@ -204,8 +216,8 @@ class ForkedWorkers(PlanWorkers):
         self.forecast = deque[Plan]()  # the plans to hand out next
         self.uses_left = 0  # until the forecast is renewed
         self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
-        self.version: object = None  # what those are valid for
-        self.news: frozenset[Hashable] = frozenset()  # of the last outcome that it has got
+        self.version: object = None  # the runner, terms and search for which `outcomes` is valid
+        self.news: frozenset[Hashable] = frozenset()  # the new facts in the last outcome returned
 
     @override
     def outcome(
@@ -217,7 +229,8 @@ class ForkedWorkers(PlanWorkers):
         if version != self.version:
             self.close()
             self.version = version
-        # By now the search has run that plan too. What it has not learned would spoil all outcomes.
+        # The main process has rerun the previous plan by now. If it still lacks that plan's `news`,
+        # replace the workers: all their outcomes would report those facts, and be rejected.
         if self.news and not self.news <= knowledge(runner):
             for worker in (*self.idle, *self.running.values()):
                 worker.is_stale = True
@@ -252,10 +265,10 @@ class ForkedWorkers(PlanWorkers):
         return plan not in self.running and plan not in self.outcomes
 
     def renew_forecast(self, search: DeviationSearch) -> None:
-        """Find the next open plans, by a walk over all that are waiting or running.
+        """Refill `forecast` with the next plans that no worker has been given.
 
-        After a slow execution, those are thousands. So the longer the walk, the longer its result
-        is used. An outdated forecast costs only time.
+        That takes a walk over all finished and running plans, thousands after a slow execution. So
+        the longer the walk, the longer its result is used. An outdated forecast costs only time.
         """
         self.uses_left = (len(self.outcomes) + len(self.running)) // WALKED_PER_USE
         plans = filter(self.is_unclaimed, open_plans(self.outcomes, search.stack, search.level))

@@ -1,12 +1,12 @@
-"""Show what programs write to their sockets as HTTP, WebSocket, Redis or MQTT, or else as bytes.
+"""Decode the socket writes of programs, so that a trace shows HTTP, WebSocket, Redis or MQTT.
 
-A write cannot be read alone. TCP splits and joins writes, a body means nothing without its head,
-and a compressed frame refers to earlier ones. So each connection of a trace is decoded from its
-first byte. That gives *units*, such as the head of a request or one command, each with its place in
-a *stream*: all that one end has written. A write is then described by the units that it overlaps.
+A write cannot be decoded alone. TCP splits and joins writes, a body means nothing without its head,
+and a compressed frame refers to earlier ones. So each *stream*, all that one end of a connection
+has written, is decoded from its first byte. That gives *units*, such as the head of a request or
+one command. A write is then described by the units that it overlaps.
 
 A protocol is recognized only by a whole, valid first message from the client. Whatever follows the
-last valid unit of a stream stays bytes.
+last valid unit of a stream is shown as bytes.
 
 In reading order:
 
@@ -14,6 +14,6 @@ In reading order:
     http        HTTP/1, which hands an upgraded connection over to `websocket`
     redis       RESP2 and RESP3
     mqtt        MQTT 3.1, 3.1.1 and 5
-    abridging   shortens a text, but keeps what tells it from similar ones
+    abridging   shortens a text, but keeps where it differs from similar texts
     transcript  the writes of a trace, and the text of each
 """

@@ -1,8 +1,8 @@
-r"""Shorten a text without cutting out what matters.
+r"""Shorten a long message for a trace, but keep the parts in which it differs from similar ones.
 
-Nobody says which part of a message matters. But where a trace has two messages that are nearly the
-same, as a request and its retry are, the reader needs to see how they differ. So a long text keeps
-its ends, and each place where it differs from a similar one, with the word before that place:
+A trace may have two messages that are nearly the same, such as a request and its retry. The reader
+needs to see how they differ. So a long text keeps its two ends, and each place where it differs
+from a similar text (a *peer*), with the word before that place:
 
     b'CHARGE customer=c1 currency…key=7f3a…amount=5\n'
 """
@@ -17,8 +17,8 @@ from itertools import accumulate, takewhile
 
 Span = tuple[int, int]
 
-LIMIT = 64  # characters of a text that are shown whole
-HEAD = 24  # characters that are kept at the beginning, beside differences
+LIMIT = 64  # a text of up to this many characters is shown whole
+HEAD = 24  # characters kept at the beginning of a text whose differences are shown
 TAIL = 12
 MAX_WORD = 40  # a UUID or a SHA-1 fits
 MAX_DIFFERENCES = 4
@@ -28,7 +28,7 @@ TOKEN = re.compile(rf"\\x..|\\.|[\w-]{{1,{MAX_WORD}}}|.")  # an escape, a word o
 
 
 def abridged(text: str, peers: Sequence[str]) -> str:
-    """Return a text of about `LIMIT` characters, or more if it differs from `peers` in several."""
+    """Shorten `text` to about `LIMIT` characters, or more if needed to show how `peers` differ."""
     if len(text) <= LIMIT:
         return text
     return with_differences(text, peers) or f"{text[: LIMIT - TAIL - 1]}…{text[-TAIL:]}"
@@ -49,7 +49,7 @@ def with_differences(text: str, peers: Sequence[str]) -> str | None:
     result = text[:HEAD]
     position = HEAD
     for start, end in sorted([*spans, (len(text) - TAIL, len(text))]):
-        if start - position > TAIL:  # a shorter gap is not worth the puzzle
+        if start - position > TAIL:  # a shorter gap is not worth an ellipsis
             result += "…"
             position = start
         result += text[position:end]
@@ -72,9 +72,10 @@ def differences(text: str, peer: str) -> list[Span]:
 
 
 def labelled(tokens: Sequence[str], start: int, changes: Sequence[Span]) -> Iterator[Span]:
-    """Turn ranges of tokens into ranges of characters, each from the word before it on."""
+    """Yield the character range of each changed range of tokens, with the word before it."""
     offsets = [*accumulate(map(len, tokens), initial=start)]
     for first, last in changes:
-        before = range(first - 1, max(first - 6, -1), -1)  # as far as in `key": "`
+        # Far enough back to find `key` in `key": "`.
+        before = range(first - 1, max(first - 6, -1), -1)
         label = next((i for i in before if tokens[i][0].isalnum()), first)
         yield offsets[label], min(offsets[last], offsets[first] + MAX_WORD)

@@ -1,4 +1,8 @@
-"""HTTP/1.0 and 1.1, parsed by h11. A head is a unit, and so is each piece of a body."""
+"""Decode the HTTP/1.0 and 1.1 traffic of a connection, for display in a trace.
+
+The library h11 does the parsing. The result is a list of `Unit`s: one for the head of each request
+or response, and one for each piece of a body.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,8 @@ if TYPE_CHECKING:
     import h11
 
 REQUEST_LINE = re.compile(rb"[A-Z-]+ \S+ HTTP/1\.[01]\r?\n")
-# Libraries add these by themselves. Any other header is the user's, and may be the bug.
+# Headers that libraries add by themselves, which traces mostly hide. Any other header is the
+# user's, and may be the bug.
 BOILERPLATE = {
     **dict.fromkeys(
         (
@@ -52,10 +57,10 @@ def decode(client: Stream, server: Stream) -> Dialogue:
 
 
 class Reader:
-    """Reads one direction.
+    """Decodes one direction of an HTTP connection.
 
-    An `h11.Connection` takes part in an exchange, and stops where its role must wait or close. This
-    only watches, so each message gets a new one.
+    An `h11.Connection` is meant to take part in an exchange, and stops where its role must wait or
+    close. This class only observes, so it uses a new `h11.Connection` for each message.
     """
 
     def __init__(self, stream: Stream) -> None:
@@ -71,7 +76,10 @@ class Reader:
             yield from self.message(h11.Connection(h11.SERVER))
 
     def responses(self, requests: Iterable[object]) -> Iterator[Unit]:
-        """The request tells whether a response has a body, and whether it may switch protocols."""
+        """Yield the units of the responses to `requests`.
+
+        Each request tells whether its response has a body, and whether it may switch protocols.
+        """
         import h11
 
         for request in requests:
@@ -86,7 +94,7 @@ class Reader:
                 return
 
     def message(self, parser: h11.Connection) -> Iterator[Unit]:
-        """Yield the units of one message. Fed write by write, h11 cuts a body where they end."""
+        """Yield the units of one HTTP message, with one unit for each write of its body."""
         import h11
 
         data, ends = self.stream

@@ -1,10 +1,12 @@
-"""MQTT 3.1, 3.1.1 and 5. Each control packet is a unit.
+"""Decode the MQTT 3.1, 3.1.1 and 5 traffic of a connection, for display in a trace.
 
-Paho parses only inside its client, and only what a server sends, so this has its own parser. Names
-and numbers are those of the OASIS standard for version 5.
+Each control packet becomes one `Unit`. The library Paho parses only inside its client, and only
+what a server sends, so this module has its own parser. Names and numbers follow the OASIS standard
+for version 5.
 
-A peer hangs up on a packet that the standard forbids, so such a packet must not look valid. Each is
-judged alone: one that only comes at the wrong time is decoded, since the trace shows that fault.
+A peer hangs up on a packet that the standard forbids, so a trace must not show it as valid.
+Decoding therefore stops at a malformed packet. A well-formed packet that comes at the wrong time is
+decoded, since the trace itself shows that mistake.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from collections.abc import Callable, Iterator
 
 from .units import Dialogue, Field, Shown, Stream, Unit, literal, valid_units, word
 
-# The type, the remaining length, the protocol's name and its level.
+# Matches the start of a CONNECT packet: its type, remaining length, protocol name and level.
 CONNECT = re.compile(rb"\x10[\x80-\xff]{0,3}[\0-\x7f](?:\0\x04MQTT[\x04\x05]|\0\x06MQIsdp\x03)")
 PACKETS = (
     *("", "CONNECT", "CONNACK", "PUBLISH", "PUBACK", "PUBREC", "PUBREL", "PUBCOMP", "SUBSCRIBE"),
@@ -26,7 +28,7 @@ TOPIC = re.compile(r"[^+#]+")
 # A wildcard is a whole level, and `#` is the last.
 FILTER = re.compile(r"(?!\Z)((\+|[^+#/]*)/)*([+#]|[^+#/]*)")
 SHARED_FILTER = re.compile(r"\$share/[^+#/]+/" + FILTER.pattern)
-# The codes besides 0, before version 5 and in it.
+# The allowed nonzero codes: RETURN_CODES before version 5, and REASON_CODES in version 5.
 RETURN_CODES = {"CONNACK": {1, 2, 3, 4, 5}, "SUBACK": {1, 2, 128}}
 REASON_CODES = {
     "CONNACK": {*range(128, 139), 140, 144, 149, 151, *range(153, 158), 159},
@@ -45,7 +47,7 @@ def require(condition: object) -> None:
 
 
 class Cursor:
-    """Reads the standard's types of data, and raises if there are too few bytes, or wrong ones."""
+    """Reads MQTT's data types from bytes. Raises ValueError if they are incomplete or invalid."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
@@ -133,11 +135,12 @@ PROPERTIES: dict[int, tuple[str, Callable[[Cursor], object]]] = {
     41: ("subscription ids available", Cursor.bit),
     42: ("shared subscriptions available", Cursor.bit),
 }
-# What an end can do, which it announces on every connection.
+# The properties that announce a client's or server's capabilities on every connection.
 CAPABILITIES = {23, 25, 33, 34, 36, 37, 39, 40, 41, 42}
 NEVER_ZERO = {11, 33, 35, 39}
 USER_PROPERTY = 38  # may be anywhere, any number of times
-# The other properties that each place may have. An acknowledgement has only a reason string.
+# The properties allowed in each kind of packet, besides USER_PROPERTY. A kind that is not listed
+# allows only a reason string.
 ALLOWED_PROPERTIES = {
     "CONNECT": {17, 21, 22, 23, 25, 33, 34, 39},
     "will": {1, 2, 3, 8, 9, 24},
@@ -177,7 +180,7 @@ def packets(stream: Stream, level: int, is_from_client: bool) -> Iterator[Unit]:
 
 
 class Packet(Cursor):
-    """Reads what follows the fixed header."""
+    """Parses and validates the part of one control packet that follows its fixed header."""
 
     def __init__(self, data: bytes, kind: str, level: int, is_from_client: bool) -> None:
         super().__init__(data)
@@ -200,7 +203,7 @@ class Packet(Cursor):
         if kind == "AUTH" or (kind == "DISCONNECT" and not self.is_from_client):
             require(self.level == 5)
         if kind in ("PUBREL", "SUBSCRIBE", "UNSUBSCRIBE"):
-            require(flags == 2 or (flags == 10 and self.level == 3))  # 3.1 marks a repetition
+            require(flags == 2 or (flags == 10 and self.level == 3))  # 3.1 may set the DUP flag
         elif kind != "PUBLISH":
             require(not flags)
 
@@ -288,7 +291,7 @@ class Packet(Cursor):
     def payload(self, size: int, properties: dict[str, object]) -> str:
         data = self.take(size)
         if properties.get("payload format"):
-            data.decode()  # it claims to be UTF-8
+            data.decode()  # raises unless it is UTF-8, as the packet claims
         return literal(data)
 
     def filters(self) -> None:
@@ -308,7 +311,7 @@ class Packet(Cursor):
         self.subject = " ".join(topics)
 
     def reason(self) -> None:
-        """A packet may end before its reason code, which then means success, or its properties."""
+        """Read a packet's optional reason code and properties. A missing code means success."""
         if self.left and self.level == 5:
             self.add_unless_zero("reason code", self.code())
             found = self.properties() if self.left else {}

@@ -1,7 +1,8 @@
-"""Redis's protocol, RESP2 and RESP3. Each command, reply or pushed message is a unit.
+"""Decode the Redis traffic (RESP2 or RESP3) of a connection, for display in a trace.
 
-The parsers of redis-py read from a socket, and hiredis is compiled, so this has its own. An inline
-command, such as "GET stock", is not recognized: any protocol of lines looks like that.
+Each command, reply or pushed message becomes one `Unit`. The parsers of redis-py read from a
+socket, and hiredis is compiled, so this module has its own parser. An inline command, such as "GET
+stock", is not recognized, since any line-based protocol looks like that.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from io import BytesIO
 from .units import Dialogue, Stream, Unit, literal, phrase, valid_units, word
 
 COMMAND_NAME = re.compile(rb"[A-Za-z][\w.-]*")
-# After these, the server no longer sends exactly one reply for each command.
+# After these commands, the server no longer sends exactly one reply for each command.
 UNPAIRED = re.compile(r"[PS]?(UN)?SUBSCRIBE\b|MONITOR\b|P?SYNC\b|CLIENT REPLY\b", re.IGNORECASE)
 GREETING = re.compile(r"HELLO\b|CLIENT (SETINFO|MAINT_NOTIFICATIONS)\b", re.IGNORECASE)
 CONSTANTS = {b"_": "nil", b"$-1": "nil", b"*-1": "nil", b"#t": "true", b"#f": "false"}
@@ -26,7 +27,7 @@ def decode(client: Stream, server: Stream) -> Dialogue:
 
 
 def commands(stream: Stream) -> Iterator[Unit]:
-    """A command is an array of bulk strings. Its first argument is usually its key."""
+    """Yield a unit for each command. Its subject is the first argument, usually a key."""
     source = BytesIO(stream.data)
     while source.tell() < len(stream.data):
         count = size(read_line(source), b"*")
@@ -52,7 +53,7 @@ def replies(stream: Stream, sent: Sequence[Unit]) -> Iterator[Unit]:
         else:
             kind = "reply"
             unanswered = iter(())
-        content = f"({read_value(source)})"  # a sentence goes on after it
+        content = f"({read_value(source)})"  # in parentheses, since a sentence continues after it
         yield Unit(source.tell(), "Redis", kind, content=content, is_greeting=is_greeting)
 
 

@@ -1,4 +1,10 @@
-"""The writes of a trace, and the text of each."""
+"""Give each socket write of a trace a readable text, such as "POST /charges" in place of bytes.
+
+A `Transcript` joins the writes of each connection into two streams, one for each direction, and
+decodes them as HTTP, Redis or MQTT. That gives *units*, such as the head of a request or one
+command. A write is described by the units that it overlaps. Long values are shortened, but keep the
+parts that differ from similar values in the trace.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +25,8 @@ from . import http, mqtt, redis
 from .abridging import abridged, with_differences
 from .units import Field, Shown, Stream, Unit
 
-MAX_UNITS = 8  # in the brief text of one write
-MAX_DETAIL = 100_000  # characters of one value on a page; a write may have megabytes
+MAX_UNITS = 8  # the most units in the brief text of one write
+MAX_DETAIL = 100_000  # the most characters of one value on an HTML page; a write may be huge
 
 
 class Direction:
@@ -38,14 +44,17 @@ class Direction:
 
 
 class Place(NamedTuple):
-    """One write, or several that arrive together."""
+    """A range of bytes in a stream: one write, or several that arrive together."""
 
     direction: Direction
     start: int
     end: int
 
     def units(self) -> Iterator[tuple[str, Unit]]:
-        """Yield the units that it overlaps, each after the words for how much of it is here."""
+        """Yield (prefix, unit) for each unit that overlaps this range.
+
+        The prefix is "" for a whole unit, and a phrase such as "the start of " for a part.
+        """
         units = self.direction.units
         first = bisect_right(units, self.start, key=lambda unit: unit.end)
         start = units[first - 1].end if first else 0
@@ -65,7 +74,10 @@ class Place(NamedTuple):
 
 
 class Transcript:
-    """Nothing is decoded until a text is asked for, so a trace that is not shown costs nothing."""
+    """The decoded socket traffic of one trace.
+
+    Nothing is decoded until a text is asked for, so a trace that is not shown costs nothing.
+    """
 
     def __init__(self, trace: Trace) -> None:
         self.trace = trace
@@ -76,7 +88,8 @@ class Transcript:
     def messages(self) -> list[TrackedMessage]:
         trace = self.trace
         messages = track_messages(trace.model, trace.vectors[0], trace.steps, lambda _: False)
-        # A write on a connection that has ended enters no queue, which would name the connection.
+        # A write on an ended connection enters no queue, so it has no connection name yet. Add
+        # that.
         names = (name for step in trace.steps for name in discarding_connections(step))
         for message in messages:
             if message.sent_at and message.unsent and message.unsent.cause == DISCARDED:
@@ -107,7 +120,7 @@ class Transcript:
         return [pair for direction in self.directions for pair in direction.places()]
 
     def find(self, data: bytes, number: int) -> Iterator[tuple[TrackedMessage, Place]]:
-        """Yield where these bytes are in flight in step `number`, each with its first write."""
+        """Yield (first write, place) wherever `data` is in flight during step `number`."""
         for write, (direction, start, _) in self.places:
             if data and write.sent_at <= number <= (write.ended_at or number):
                 stream = direction.stream
@@ -130,7 +143,10 @@ class Transcript:
 
     @cached_property
     def varying(self) -> set[tuple[str, str, Field]]:
-        """(sender, title, field) for each field that some unit with that sender and title lacks."""
+        """The fields that vary between units with the same sender and title.
+
+        Each is given as (sender, title, field).
+        """
         fields: dict[tuple[str, str], list[set[Field]]] = defaultdict(list)
         for direction in self.directions:
             for unit in direction.units:
@@ -155,8 +171,8 @@ class Transcript:
     def text(self, data: bytes, number: int) -> str:
         """Return the brief text of a write that step `number` mentions.
 
-        Equal bytes may mean different things at different places. A step mostly mentions what it
-        sends or takes. If that leaves a doubt, they are shown as bytes.
+        Equal bytes may mean different things at different places in a stream. A write that this
+        step sends or receives is preferred. If the meaning is still ambiguous, the bytes are shown.
         """
         found = [*self.find(data, number)]
         own = [place for write, place in found if number in (write.sent_at, write.ended_at)]
@@ -211,7 +227,7 @@ class Transcript:
         return " ".join(filter(None, parts))
 
     def label(self, place: Place) -> str:
-        """Return the text for an arrow, which has no room for the names of fields."""
+        """Return a write's label for an arrow in a chart, which has no room for field names."""
         extent, unit = next(place.units(), ("", None))
         if unit is None:
             return self.brief(place)
@@ -226,7 +242,7 @@ class Transcript:
         return " ".join(filter(None, (extent + unit.short_title, *values, unit.content)))
 
     def decodings(self) -> Iterator[tuple[int, Decoded]]:
-        """Yield each write for a page, with its index among the messages of the trace."""
+        """Yield each write's index among the trace's messages, and its texts for the HTML page."""
         indices = {id(message): index for index, message in enumerate(self.messages)}
         for write, place in self.places:
             rows = [row for _, unit in place.units() for row in unit_rows(unit)]
@@ -236,9 +252,10 @@ class Transcript:
 
 
 def discarding_connections(step: TraceStep) -> Iterator[int | None]:
-    """Yield the name of the connection for each send that a step discards, if the send named one.
+    """Yield the connection's name for each send that a step discards, or None if it has none.
 
-    The event "directed" follows the other events of such a send, and has the sender's number.
+    A send that names its connection ends with a "directed" event, which has the sender's number for
+    that connection.
     """
     events = [each for each in step.events if each[1] in (DISCARDED, "directed")]
     for (node, event, _), following in zip(events, [*events[1:], None], strict=False):

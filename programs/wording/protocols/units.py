@@ -1,4 +1,8 @@
-"""What the decoders read and yield."""
+"""Define the input and output of the decoders that show HTTP, Redis or MQTT traffic in a trace.
+
+A decoder reads a `Stream`, all the bytes that one end of a connection has written. It yields
+`Unit`s, such as the head of a request or one command. Helpers format their values as text.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ class Stream(NamedTuple):
 
 
 class Shown(Enum):
-    """When a field is in the brief text of its unit. A page has all fields."""
+    """When the brief text of a unit includes a field. The HTML page always shows all fields."""
 
     ALWAYS = auto()
     IF_IT_VARIES = auto()  # among the units of the trace with the same kind and subject
@@ -31,7 +35,10 @@ class Field(NamedTuple):
 
 
 class Unit(NamedTuple):
-    """It reads as "kind subject [field: value] content", and begins where the previous one ends."""
+    """One decoded part of a stream, shown as "kind subject [field: value] content".
+
+    It begins where the previous unit ends, and `end` is the offset after it.
+    """
 
     end: int
     protocol: str
@@ -55,10 +62,10 @@ Dialogue = tuple[list[Unit], list[Unit]]
 
 
 def valid_units(units: Iterable[Unit]) -> list[Unit]:
-    """Return what a decoder yields before it meets bytes that are invalid or incomplete.
+    """Return the units that a decoder yields before it meets invalid or incomplete bytes.
 
-    Any exception counts. The parser may be missing, or be another release that the user's service
-    needs, and neither may cost the user a counterexample.
+    Every exception is suppressed. The parsing library may be missing, or have an unexpected
+    version, and neither may cost the user a counterexample.
     """
     valid = []
     with suppress(Exception):
@@ -68,7 +75,7 @@ def valid_units(units: Iterable[Unit]) -> list[Unit]:
 
 
 def literal(data: bytes) -> str:
-    """Return a literal of a string if the data is text, and else one of bytes."""
+    """Return the `repr` of `data`: as a string if it is printable UTF-8, and otherwise as bytes."""
     with suppress(UnicodeDecodeError):
         text = data.decode()
         if "".join(text.split()).isprintable():
@@ -77,12 +84,12 @@ def literal(data: bytes) -> str:
 
 
 def phrase(data: bytes) -> str:
-    """As `literal`, but without quotes if nothing needs an escape."""
+    """Return `data` as text, which is quoted only if it is empty or needs an escape."""
     text = literal(data)
     return text[1:-1] if data and text[1:-1].encode() == data else text
 
 
 def word(data: bytes) -> str:
-    """As `phrase`, for one of several words: quotes show where it ends."""
+    """Return `data` as one word of a list. It is quoted if it has spaces, quotes or the like."""
     text = phrase(data)
     return text if BARE_WORD.fullmatch(text) else literal(data)

@@ -1,4 +1,7 @@
-"""WebSocket frames, which wsproto unmasks and decompresses. Each frame is a unit."""
+"""Decode the WebSocket traffic of a connection, for display in a trace.
+
+The library wsproto unmasks and decompresses the frames. Each frame becomes one `Unit`.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +18,14 @@ def frames(stream: Stream, start: int, extensions: bytes, is_from_client: bool) 
     deflate = PerMessageDeflate()
     if extensions.startswith(deflate.name.encode()):
         deflate.finalize(extensions.decode())
-    elif extensions:  # it may have changed the payloads in any way
+    elif extensions:  # an unknown extension may have changed the payloads
         return
     decoder = FrameDecoder(client=not is_from_client)
     decoder.receive_bytes(stream.data[start:])
     messages = MessageDecoder()
     while left := len(decoder.buffer):
-        # wsproto's extension would take a control frame for the end of the message around it.
+        # Disable decompression for a control frame, which wsproto would take for the end of the
+        # fragmented message around it.
         is_control = stream.data[-left] & 0x08
         decoder.extensions = [deflate] if extensions and not is_control else []
         frame = decoder.process_buffer()

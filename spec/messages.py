@@ -209,7 +209,8 @@ class UnsSince:
 class Turn:
     """TURN (path reversal): these subscribers are now reached through the sender."""
 
-    turned: tuple[Numbered, ...]  # each with the sequence number at which it attached, or 1
+    # Each subscriber has the sequence number at which it attached, or 1 if that is unknown.
+    turned: tuple[Numbered, ...]
 
 
 @dataclass(frozen=True, slots=True)

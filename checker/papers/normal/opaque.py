@@ -14,7 +14,7 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 
 
 class Misuse(Exception):
-    """A handler has inspected an opaque value in a forbidden way."""
+    """A handler or property has used a stand-in in a way that makes a reduction unsound."""
 
 
 class Usage:

@@ -3,8 +3,9 @@
 Such a message, a *stray*, changes nothing in the state. So a trace would not show it, and a design
 that relies on it could pass although its handler never runs.
 
-Two kinds of stray get no warning. One is an answer over a link that has just closed. The other is a
-bundled message that follows a route whose link has failed, as in the bundled algorithms.
+Two kinds of stray get no warning, since they need not be mistakes. One is an answer over a link
+that has just closed. The other is a bundled message that follows a route whose link has failed, as
+in the bundled algorithms.
 """
 
 from __future__ import annotations

@@ -178,7 +178,10 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
 
 
 def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
-    """Call `run`, and return the stubbable functions that led to a library's compiled code."""
+    """Call `run`, and return the stubbable functions that led to a library's compiled code.
+
+    They are in call order, since a later call may only pass on what an earlier call drew.
+    """
     found: list[Suspect | None] = []
     visited = set()
 

@@ -11,14 +11,15 @@ discards all spares. That bounds their memory, and no result depends on when fin
 
 A spare may thus reach a state by other inputs than the state's derivation, so that histories are
 *mixed*. That is sound if equal states react alike, as the search assumes. But a form may leave
-something out, such as the absolute time. So mixing stops when a node first uses such a thing (see
-`may_mix_histories`), and that step runs again. If two runs of a step differ while histories are
-mixed, the search restarts without mixing, instead of refusing the model.
+something out, such as the absolute time, and results would then depend on which spare was at hand.
+So a node's mixing stops when it first uses such a thing (see `may_mix_histories`), and that step
+runs again. If two runs of a step differ while histories are mixed, the search restarts without
+mixing, instead of refusing the model.
 
 A program may hold an object that cannot be read, such as a C parser. Its state is then *compared by
 history*: it includes the digest of the previous state and of the call. Handlers are repeatable, so
-these determine the hidden part. This needs no restart, and states merge again once the object is
-gone.
+these determine the hidden part. The rule looks only at the state itself, so it needs no restart,
+and states merge again once the object is gone.
 """
 
 from __future__ import annotations

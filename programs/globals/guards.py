@@ -93,8 +93,8 @@ class OwningGuards(ProgramGuards):
     def may_hide_state(self) -> bool:
         """Return whether a step may depend on more than the program's state and input.
 
-        Two things are missing from states: the order of a set, which depends on its earlier
-        members, and the globals listed in `harmless`.
+        States omit the order of a set, which depends on its earlier members, and the globals listed
+        in `harmless`. The result is also true after `restart_for_hidden_state`.
         """
         references: Any = self.shared.references
         has_sets = self.names_sets or references.hashes.has_met_order

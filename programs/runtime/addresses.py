@@ -225,7 +225,7 @@ class Resolver:
         ]
 
     def getnameinfo(self, address: Address, flags: int = 0) -> tuple[str, str]:
-        """Replace `socket.getnameinfo`. Return the node's name, and the port in digits."""
+        """Replace `socket.getnameinfo`. A host's name is its node's, and the port stays numeric."""
         host, port = address[:2]
         if flags & socket.NI_NUMERICHOST:
             return host, str(port)

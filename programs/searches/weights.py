@@ -68,8 +68,8 @@ class ProgramPlanner(Planner):
         """Return a copy of `weights` in which faults and other environment steps get new weights.
 
         Each action, such as "crash", draws a mean number of steps until it happens, and its steps
-        share the resulting weight. For a step that ends a fault, such as a restart, that mean is at
-        most LONGEST_STALL.
+        share the resulting weight. A fair step, such as a restart, gets the whole weight, and its
+        mean is at most LONGEST_STALL.
         """
         rates: dict[str, float] = {}
         paced = [*weights]

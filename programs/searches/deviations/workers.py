@@ -267,8 +267,9 @@ class ForkedWorkers(PlanWorkers):
     def renew_forecast(self, search: DeviationSearch) -> None:
         """Refill `forecast` with the next plans that no worker has been given.
 
-        That takes a walk over all finished and running plans, thousands after a slow execution. So
-        the longer the walk, the longer its result is used. An outdated forecast costs only time.
+        That takes a walk over the running plans and the unused `outcomes`, thousands after a slow
+        execution. So the longer the walk, the longer its result is used. An outdated forecast costs
+        only time.
         """
         self.uses_left = (len(self.outcomes) + len(self.running)) // WALKED_PER_USE
         plans = filter(self.is_unclaimed, open_plans(self.outcomes, search.stack, search.level))

@@ -79,8 +79,9 @@ def check_cycles(search: DistributedSearch) -> Cycles:
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
     """Return the changes that other changes can undo, since only they can lie on a cycle.
 
-    A change lists (slot, old value, new value) for each slot that it writes. Each triple becomes an
-    edge from the old to the new value, and all edges of a change must lie on cycles of that graph.
+    A change lists (slot, old value, new value) for each slot that a step alters. Each triple
+    becomes an edge from the old to the new value, and all edges of a change must lie on cycles of
+    that graph.
     """
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
     change_index = []

@@ -1,10 +1,10 @@
 """Express the probability that a property is violated as that of reaching a set of states.
 
-An *end component* is a set of states in which a scheduler can stay forever. With probability 1, a
-fair execution either stops in a terminal state, or stays in a fair end component and takes all of
-its choices forever. So the worst scheduler steers towards the terminal states and components that
-violate the property, and the best scheduler towards those that do not. Both can be fair on the way,
-since they need only finitely many steps.
+An *end component* is a strongly connected set of states in which a scheduler can stay forever. With
+probability 1, a fair execution either stops in a terminal state, or stays in a fair end component
+and takes all of its choices forever. So the worst scheduler steers towards the terminal states and
+components that violate the property, and the best scheduler towards those that do not. Both can be
+fair on the way, since they need only finitely many steps.
 
 The cases follow `liveness/properties.py`, with end components in place of strongly connected ones.
 """

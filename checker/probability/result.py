@@ -230,7 +230,11 @@ class ProbabilityTable:
         return worst([result.exit_code(self.at_most or 0) for result in self.results])
 
     def likeliest(self) -> tuple[ProbabilityResult, str]:
-        """Return the result and the required property with the worst chance of a violation."""
+        """Return the result and the required property that decide the exit code.
+
+        They have the highest probability of a violation, but one that surely exceeds `at_most` is
+        preferred.
+        """
 
         def badness(pair: tuple[ProbabilityResult, str]) -> tuple[bool, float]:
             result, name = pair

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 @record(frozen=True)
 class NetworkDeployment(Deployment):
-    """A network as `run` and `check-logs` see it: node configurations and tolerated faults."""
+    """A network as `run`, `serve` and `check-logs` see it: node settings and tolerated faults."""
 
     system: Any  # the `NetworkSystem`, whose module imports this one
 

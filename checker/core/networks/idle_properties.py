@@ -114,7 +114,7 @@ def ignored_text(compiler: NetworkCompiler, func: PropertyFunction) -> Iterator[
 
 
 def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool | None:
-    """Return the result of a property that ignores the state, or None if it may read the state."""
+    """Return whether a property that ignores the state holds, or None if it may read the state."""
     uses: list[object] = []
 
     def trip(*arguments: object) -> NoReturn:

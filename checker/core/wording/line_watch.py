@@ -32,7 +32,9 @@ MAX_PATHS = 4  # the most paths under which one object is watched; this also end
 # The attributes of asyncio's events and locks that a trace shows. The other attributes list
 # waiters.
 ASYNCIO_VALUES = ("._value", "._locked")
-ANY_KEY = "[…]"  # the label of dict entries whose keys cannot be printed without running user code
+# The label for the contents of a set or bytearray, and for dict entries whose keys cannot be
+# printed without running user code.
+ANY_KEY = "[…]"
 
 address = object.__hash__  # used in place of `id`, which a model may replace with a stub
 # Maps the path and address of each object to the `mark` of each of its items or attributes.

@@ -1,7 +1,8 @@
 """Warn if the links of a user's graph have times, since the checker treats links as permanent.
 
-Only a column's title distinguishes a time from a weight. A title counts as a time if all its words
-are known: `start_utc` does, but `start_port` and `travel_time` do not.
+Only the title of a column or attribute distinguishes a time from a weight. So a title must have a
+word for a time, and as a rule no unknown word: `start_utc` is a time, but `start_port` and
+`travel_time` are not.
 """
 
 from __future__ import annotations

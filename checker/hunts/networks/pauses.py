@@ -1,4 +1,4 @@
-"""Choose the long pauses of a random run, in which timers keep firing before the next fault.
+"""Choose the long pauses of a random run, in which timers fire until the next move or fault.
 
 Some bugs need an old network. For example, a node that restarts its sequence number is ignored for
 as long as it had been up. That delay is harmless after three beacons, but misses a deadline after

@@ -148,7 +148,7 @@ class NetworkHunt:
         return self.nodes if self.nodes[0] <= MAX_REQUIRED_NODES else range(2, self.nodes.stop)
 
     def arguments(self, graph: Graph) -> dict[str, object]:
-        """Return the function's arguments, with a copy of the graph that it may change."""
+        """Return the function's arguments, with a copy of the graph that it may change or keep."""
         if not self.takes_graph:
             return {**self.params}
         return {GRAPH: {name: [*near] for name, near in graph.items()}, **self.params}

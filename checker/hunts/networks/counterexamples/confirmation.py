@@ -35,7 +35,9 @@ from .translation import executions
 
 DEADLINE_ADVICE = "to make that a violation, set converges_within=SECONDS"
 KEPT_CALM_STEPS = 100  # the steps after the last move that the trace of an endless run shows
-TRIED_REPEATS = 8  # shorter cycles to try; each is costly, and the first nearly always works
+# How many shorter cycles of each kind to try. Each is checked on the whole trace, and the first
+# nearly always shows the same violation.
+TRIED_REPEATS = 8
 
 
 def as_hunted(system: NetworkSystem, clock_seed: int = 0) -> NetworkSystem:

@@ -416,7 +416,8 @@ class Driver(ABC):
     def periods(self, end: int) -> Iterator[bool]:
         """Let timer periods pass, while timers run and the run has fewer than `end` steps.
 
-        After each period, yield whether every timer has fired since the last true was yielded.
+        After each period, yield whether every timer has had a chance to fire since the last true
+        was yielded.
         """
 
     @abstractmethod

@@ -117,7 +117,7 @@ class NetworkGuards:
         return self.library_holes[causes]
 
     def renewed(self) -> NetworkGuards:
-        """Return new guards, with the same warnings, that take the current globals as unchanged."""
+        """Return new guards that keep the warnings, and accept the shared state as it is now."""
         guards = NetworkGuards(self.network)
         guards.notes = dict.fromkeys(self.warnings())
         guards.texts = self.texts

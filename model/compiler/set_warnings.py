@@ -38,9 +38,9 @@ def set_warnings(
 ) -> Iterator[CodedWarning]:
     """Yield the warnings about set orders for all handlers, properties and function moves.
 
-    `class_nodes` are the initial mutable nodes, and `class_scan` has the code that they can reach.
-    `executed` has the `id` of each code object that they have run. `keeps_sets` says that one of
-    these nodes stores an ordinary set between calls.
+    `class_nodes` are the initial mutable nodes, as their handlers get them. `class_scan` has the
+    code that they can reach. `executed` has the `id` of each code object that they have run.
+    `keeps_sets` says that one of these nodes stores an ordinary set between calls.
 
     In large libraries, only the functions in `observed` are analyzed. So `NetworkGuards` calls this
     function again when more library functions have run.

@@ -58,7 +58,7 @@ DynamicFootprint = Callable[[Any], Footprint | Disabled]
 class Action(NamedTuple):
     """A protocol action, such as a delivery, before it is split into one step per outcome.
 
-    `source` is the slot whose pending messages or timers the action processes.
+    `source` is the slot whose pending work, such as messages or timers, the action processes.
     """
 
     key: StepKey  # the key of the action's first step

@@ -217,7 +217,10 @@ def outcomes_in_any_order(
         return are_reordered and agree(results, where.event in MAY_ORDER)
 
     def require_deterministic() -> None:
-        """Require the same result from a rerun without views, which may reorder derived sets."""
+        """Require that a rerun on the node's ordinary sets gives the outcomes `native` again.
+
+        The rerun uses no views, since a set that was built from a view may have another order.
+        """
         handler = where.bind(getattr(node, where.event))
         require_repeatable(where, native, call_handler(where, handler, where.arguments, node))
 

@@ -67,7 +67,7 @@ class NodeGlobals(Protocol):
     """Gives property functions access to the globals and clocks that differ from node to node."""
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
-        """Return whether a property that reads these values of a node may also see its globals."""
+        """Return whether a property's result may depend on more of `node` than these `values`."""
 
     def adapt(
         self, function: Callable[..., Any], call: PropertyCall, on_copies: bool = False

@@ -72,7 +72,7 @@ class Redirections:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Keep the changes applied across many steps, since applying them is as slow as a step."""
+        """Keep the changes applied across many steps. Applying them is as slow as a simple step."""
         with self:
             was_held, self.is_held = self.is_held, True
             try:

@@ -234,7 +234,10 @@ def referent(serial: str) -> Any:
 
 
 def _release() -> None:
-    """Drop the strong references to encoded objects. An object that survives keeps its serial."""
+    """Drop the strong references to encoded objects.
+
+    An object that survives keeps its serial, and so its encoding.
+    """
     clear_cache()
     _tangled.clear()
     _dict_records.clear()

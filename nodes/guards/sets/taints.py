@@ -4,8 +4,8 @@ A value's *taint* is the set of paths that lead from the value to a set. Each st
 attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last element is the kind
 of set. So (".votes", MEMBER, BUILT) says that `value.votes` contains sets built by the code.
 
-A *view* is a set that the checker iterates in every order. A set stored in a node usually becomes
-one.
+A *view* is a set whose iteration orders the checker explores. A set stored in a node usually
+becomes one.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ RESULT = "()"
 STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of its arguments
 BUILT = "built"  # a set that becomes a view once it is stored in a node
 FIXED = "fixed"  # a set that never becomes a view, such as an instance of a subclass
-VIEW = "view"  # a set that the checker iterates in every order
+VIEW = "view"  # a set whose iteration orders the checker explores
 EMPTY = "empty"  # a default for a missing key, which has one order until it gets a second member
 ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE member, or MANY
 SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set

@@ -24,7 +24,7 @@ from roamcheck.nodes.values.sets import CHOICE_SETS
 
 
 class FrozenPacket(Packet):
-    """A message in its frozen form."""
+    """An immutable copy of a message, which a state can hold."""
 
     symbols: list[str] | None = None  # the names of its counters, cached by `renumbering.py`
 

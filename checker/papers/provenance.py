@@ -49,10 +49,10 @@ def found_with(
 
 
 def drawn_for(scenario: Scenario, config: ScenarioConfig) -> Scenario:
-    """Return the scenario with a `source` that names the variant or protocol of `config`.
+    """Return the scenario with a `source` that says which variant or protocol `config` runs.
 
-    The scenario is unchanged if `config` just runs the scenario's own protocol. Setting the field
-    `protocol` instead would change the verdicts of existing tests.
+    The scenario is unchanged if `config` just runs the scenario's own protocol. The field
+    `protocol` is left alone, since changing it would change the verdicts of existing tests.
     """
     if config.variant is None and config.protocol != scenario.protocol:
         return replace(scenario, source=f"drawn for the protocol {config.protocol}")

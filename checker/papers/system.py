@@ -93,7 +93,9 @@ class ScenarioSystem(System):
 
     @property
     def unlimited_losses(self) -> str | None:
-        """The heading's words for what links lose, or None if a budget limits the losses."""
+        """A phrase on random message loss for the result's heading, or None if losses are
+        limited.
+        """
         return None if self.random_losses is None else "random messages{kinds} on arrival"
 
     def settings(self) -> dict[str, Any]:
@@ -242,8 +244,8 @@ class ScenarioSystem(System):
 
     @property
     def trace_files(self) -> TraceFiles:
-        # File names omit the default readings, "printed". A mutant's trace cannot be replayed, so
-        # it gets no file stem.
+        # File names omit the default interpretation of the pseudocode, "printed". A mutant's trace
+        # cannot be replayed, so it gets no file stem.
         name = f"{self.name}.{self.config.protocol_name}.{readings_label(self.config)}"
         variant = self.config.variant
         return TraceFiles(
@@ -365,7 +367,7 @@ class ScenarioBuilder(ModelBuilder):
 
     def prepare(self, uses: Uses) -> None:
         self.watches_usage = self.system.reports_usage
-        # A mutant replaces the modules that would be counted.
+        # Conditions cannot be counted for a mutant, which replaces the modules that count them.
         if uses.guard_counts and self.system.mutant is None:
             self.coverage = GuardCoverage()
 

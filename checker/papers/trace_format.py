@@ -225,7 +225,8 @@ class ScenarioRecording(Recording):
 
     def digest(self, state: State) -> str:
         if self.header.variant is not None and not self.header.needs_version_4:
-            # Up to 0.5.0, a variant wrote to the fields that the properties read.
+            # Up to 0.5.0, a variant's writes went straight into the fields that the properties
+            # read. Apply them there, so that the digest matches the old trace's.
             values: Any = state
             state = tuple(as_overwritten(v) if is_overwritten(v) else v for v in values)
         return self.digester(self.as_recorded(state))

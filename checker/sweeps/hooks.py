@@ -1,4 +1,7 @@
-"""Define the hook by which support for asyncio programs provides `sweep --deviations`."""
+"""Declare the hook for `sweep --deviations`, which the asyncio support implements.
+
+That option searches schedules that deviate from a program's default schedule.
+"""
 
 from __future__ import annotations
 

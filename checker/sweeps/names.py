@@ -22,7 +22,10 @@ NAME_KEYS = ("property", "properties", "conjunct", "judged_runs", "verdicts")
 
 
 def name_inputs(systems: Iterable[HasStoredNames]) -> dict[str, str]:
-    """Return the manifest entry for the older name of `terminates`, or {} unless all use it."""
+    """Return the manifest entry that records the older name of `terminates`.
+
+    Return {} unless all `systems` store the property under the same older name.
+    """
     with suppress(ModelError):  # the model's job reports it
         names = {system.stored_name(TERMINATES) for system in systems}
         if len(names) == 1 and TERMINATES not in names:

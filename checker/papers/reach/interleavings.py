@@ -122,8 +122,8 @@ class InterleavingSearch:
     ) -> InterleavingResult:
         """Search for an execution that meets the goal, by reordering `starts` random runs.
 
-        At most `solutions` orderings are tried. A random run that meets the goal by chance is only
-        a fallback, since Z3 looks for the fewest events.
+        At most `solutions` orderings are tried. If a random run meets the goal by chance, it is
+        kept only as a fallback, since Z3 may find a shorter execution.
         """
         tried = replayed = 0
         fallback: RecordedRun | None = None  # the shortest seed run that already meets the goal
@@ -291,7 +291,7 @@ class InterleavingSearch:
         for message, other in self.same_channel_pairs(run):
             solver.add(*self.fifo_constraints(reorderings, message, other))
         alternatives = [*self.goal_formulas(reorderings)]
-        # If there is no alternative, no reordering of this run can meet the goal.
+        # Each alternative is one way to meet the goal. A run without any is not worth solving.
         if alternatives:
             solver.add(z3.Or(*alternatives))
             self.runs.append(reorderings)

@@ -46,10 +46,10 @@ NOTHING = Allowance(moves=0, publications=0)
 
 
 class AllowanceRules:
-    """The rules that rewrite a state's allowance after each step.
+    """The rules that renew or withdraw a state's allowance after each step.
 
-    A state is LOADED if too much is pending for a renewal. Any other state gets the full allowance.
-    With `counts_pending`, a LOADED state gets none.
+    A state gets the full allowance unless it is marked LOADED, meaning that too much is pending. A
+    LOADED state keeps what is left of its allowance, or loses it all under `--pending`.
     """
 
     def __init__(self, scope: Scope, max_publications: int | None, mark: Marks) -> None:

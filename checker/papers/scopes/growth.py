@@ -62,7 +62,8 @@ def counter_advice(tables: Tables) -> str | None:
         for place, n in own_ints(renumbered(value, lambda owner, n: 0)):
             seen[place].add(n)
     places = [place for place, numbers in seen.items() if len(numbers) >= MANY_VALUES]
-    # A copy of a counter is a counter too, so only fields with an int default need declaring.
+    # Advise only on fields with an int default. Other fields need no declaration, since a value
+    # copied from a counter is a counter too.
     lines = sorted(
         f"`{name}: int = counter({field.default})` in {kind.__name__}"
         for kind, name in places

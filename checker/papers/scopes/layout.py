@@ -49,7 +49,8 @@ class ScopeLayout(RecordingLayout):
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         reads, appends = super().change_accesses(change, move_input)
-        # A user's broker is still read: its `linked` may raise, which only a step can report.
+        # Append to the broker that is linked to, instead of reading it. A user's broker class must
+        # still be read: its method `linked` may raise, which only a step can report.
         for _, joined, _ in () if self.protocol.has_own_broker else change.opens:
             reads.remove(joined)  # removes one mention; the step may have another reason to read it
             appends.append(joined)

@@ -63,10 +63,10 @@ KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions k
 
 
 def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
-    """Return whether the model must know the leader (root) of each tree of brokers.
+    """Return whether the model must store the leader (root) of each tree of brokers.
 
-    Without leaders, a migrating broker may leave any neighbour, and not only its parent. That is a
-    real execution only if a link failure followed by a merge can do the same.
+    A model without leaders knows no parents, so it lets a migrating broker leave any neighbour.
+    That matches a real execution only if a link failure and then a merge can have the same effect.
     """
     kinds = set(hunt.kinds)
     if "migrate" in kinds and not {"link-down", "merge"} <= kinds:
@@ -316,9 +316,10 @@ def forests(
 
 
 def with_timer_hint(layout: ScenarioLayout, step: Step) -> Step:
-    """Return `step`, marked as reading only whether its channels are empty if it is a timeout.
+    """Mark a timeout step as reading only whether its channels are empty. Return the step.
 
-    A retransmission needs no more than that, and the hint saves memoized results.
+    A retransmission does not depend on their contents, so fewer results need memoizing. Other steps
+    are returned unchanged.
     """
     if step.action != "timeout":
         return step

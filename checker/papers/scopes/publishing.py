@@ -135,9 +135,9 @@ class PublisherLink:
         return None
 
     def tell(self, context: StepContext, node: str, *call: object) -> None:
-        """Call a handler of `node` to say that the link has come up or gone down.
+        """Tell `node`, by a handler call, that the publisher's link has come up or gone down.
 
-        Nothing else is needed, since the link is empty before and after a visit.
+        No channel needs updating, since the link is empty before and after a visit.
         """
         slot = self.layout.slot[node]
         context[slot] = self.layout.append_to_node(node, context[slot], (call,))

@@ -96,6 +96,6 @@ class RealRun:
 
 
 def pending(network: RunningBrokers, *words: str) -> Iterator[RunStep]:
-    """Keep yielding an enabled step that has all `words` as its action or nodes, while any does."""
+    """Yield enabled steps whose action and nodes include all `words`, until none is left."""
     while not network.is_over and (steps := [*filter({*words}.issubset, network.enabled)]):
         yield steps[0]

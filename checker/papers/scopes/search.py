@@ -1,17 +1,17 @@
-"""Search all broker networks of one size (a *scope*) until that is done or proves impossible.
+"""Explore all states of all broker networks of one size (a *scope*), if that is feasible.
 
 *Reductions* keep the states few, by merging those that behave alike. Each is sound only if the
 protocol's code meets a *premise*, such as "no handler depends on the names of brokers".
 
 The first search uses all reductions, even if a premise failed in an earlier scope. That is the
-quickest way to a failure, and failures are confirmed by a replay without reductions. Premises are
-tested before a pass. If one fails, the scope is searched again without its reduction. If that
-search cannot finish and the premise was only in *doubt* (a `PremiseWarning`), the earlier pass
-stands with a warning.
+quickest way to a failure, and failures are confirmed by a replay without reductions. If none is
+found, the premises are tested. If one fails, the scope is searched again without its reduction. If
+that search cannot finish and the premise was merely doubtful (a `PremiseWarning`), the scope passes
+with a warning.
 
-Counters in the user's code are renumbered, at first keeping the least detail. The search restarts
-with more detail if an operation needs it, or if a failure does not recur with real ints. As a last
-resort, counters are searched as plain ints.
+Counters in the user's code are renumbered to keep the states finite, at first coarsely. The search
+restarts with more detail if an operation needs it, or if a failure does not recur with real ints.
+As a last resort, counters are searched as plain ints.
 """
 
 from __future__ import annotations
@@ -276,8 +276,8 @@ class Attempt:
         self.doubt: str | None = None  # why the search may be endless
         self.publishes_freely = max_publications is None and not scope.counts_pending
         self.calls_without_echo = 0
-        # Setting `echo` or `reads_former_broker` ends the attempt, since the search would be
-        # endless or meaningless.
+        # The attempt ends once a handler sends an echo (see `allowance.py`) or reads a subscriber's
+        # forgotten former broker. The search would be endless or meaningless.
         self.echo: str | None = None
         self.reads_former_broker: str | None = None
         if extra_states is not None:

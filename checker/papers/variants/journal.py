@@ -24,7 +24,10 @@ Call = tuple[Function, tuple[Any, ...], Mapping[str, Any], Any]  # ends with the
 
 
 class Journal:
-    """The calls of replacements in one run. Calls that raise or exceed the cap are only counted."""
+    """A record of one run's calls to the user's functions, with their arguments and results.
+
+    A call that raises, or comes after MAX_CALLS, is only counted.
+    """
 
     def __init__(self) -> None:
         self.started = 0

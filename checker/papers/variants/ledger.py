@@ -123,7 +123,10 @@ def copy_for_variant(s: Subscriber) -> Subscriber:
 
 
 def handed_over(seen: Subscriber, written: Subscriber) -> Sequence[EventId]:
-    """Return the events that were passed to `accepted`, or else appended to `received`."""
+    """Return the events that the variant gave to the application in turning `seen` into `written`.
+
+    They are those that it passed to `accepted`, or else appended to `received`.
+    """
     if written.just_accepted or written.received is seen.received:
         return written.just_accepted
     known = len(seen.received)

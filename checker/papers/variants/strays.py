@@ -42,7 +42,8 @@ def report_stray(
     """
     to, m = send
     follows_route = any(hop == to for _, hop, _ in i.routing)
-    # A returned PUB names no subscriber, so the broker needs a route to know whom to queue it for.
+    # A publication (PUB) that comes back names no subscriber. So the broker can queue it only if it
+    # has a route to `to`, or its own handler for returned PUBs.
     is_understood = type(m) is not Pub or Pub in protocol.returns or follows_route
     if protocol.queues and protocol.carries_event(m) and is_understood:
         return

@@ -54,7 +54,7 @@ class VariantUsage:
         self.recorder = recorder or Recorder(WholeMethod(m.code, None) for m in self.methods)
         if recorder is None and self.methods:
             vars(layout)["react"] = partial(self.watch, layout.react)
-        # The keys are the same in every process.
+        # Key the functions alike in every process, so that their records can be merged.
         self.functions = {m.key: OwnFunction(m.code.co_qualname, m.code) for m in self.methods}
         for name in step_functions(layout):
             code = getattr(variant.replacements[name], "__code__", None)

@@ -131,7 +131,9 @@ class Variant(Fingerprinted):
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the variant with the user's code, which a Spark executor may lack."""
-        if _is_shipping.get():  # the code being shipped names a variant, perhaps its own
+        # The user's code that is being pickled refers to a variant, perhaps this one. Pickle just
+        # the fields, to avoid endless recursion.
+        if _is_shipping.get():
             return object.__new__, (Variant,), vars(self) | {"project": None, "pickles": {}}
         digest = self.digest()
         if find_spec("pyspark") is None:  # then the other process is on this machine

@@ -35,7 +35,10 @@ COLUMNS = ("number", "seed", "error", "failed_property", "quiescent", "sent", "d
 
 
 class PairedHunter(ScenarioHunter):
-    """Runs one protocol, and shrinks its failures to moves that the other survives, if it can."""
+    """Makes the random runs of one of the two protocols, and shrinks its failures.
+
+    If possible, a failure is shrunk to moves that the other protocol survives.
+    """
 
     def __init__(self, hunts: Sequence[Hunt], side: int) -> None:
         super().__init__(LockstepHunter(hunts[side]))

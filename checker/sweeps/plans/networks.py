@@ -50,7 +50,8 @@ from .warm import WarmSearch
 
 MAX_SAMPLE_ERRORS = 3
 MAX_SAMPLE_DEATHS = 100
-COST_SIZES = range(2, 33)  # a check has no --nodes; the papers measure up to 32 brokers
+# Network sizes for measuring costs. A check has no --nodes, and the papers go up to 32 brokers.
+COST_SIZES = range(2, 33)
 
 
 class NetworkSearch(WarmSearch):
@@ -59,9 +60,9 @@ class NetworkSearch(WarmSearch):
     def search(self, options: SamplingOptions) -> Result | None:
         result = super().search(options)
         executors = self.memory.executors or {}
-        # A search stops using live node objects if it must replay too many inputs to rebuild them.
-        # That count depends on earlier seeds, unless all node states are cached. So if any may be
-        # uncached, search again with new executors.
+        # Earlier seeds must not affect the result. But an uncached node state is rebuilt by
+        # replaying inputs, and after too many replays a search stops using live node objects. So if
+        # any state may be uncached, search again with new executors.
         objects = (executor.objects for executor in executors.values())
         if any(each.repeated_inputs or len(each.states) >= GRACE_STATES for each in objects):
             self.memory.executors = None

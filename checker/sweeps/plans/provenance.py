@@ -59,8 +59,8 @@ def require_own_rows(store: Store, manifest: Mapping[str, Any]) -> None:
     if planned is None:
         return
     if manifest["kind"] == DEVIATIONS:
-        # Test only the conclusion. Other rows are looked up by keys that depend on the inputs, so
-        # another sweep's rows are never read.
+        # Test only the row with the final result. Other rows are looked up by keys that depend on
+        # the inputs, so another sweep's rows are never read.
         text = stored_conclusion(store)
         if text is not None and json.loads(text).get(INPUTS) != store.inputs_checksum:
             raise foreign_rows_error(store, None)

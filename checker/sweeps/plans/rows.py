@@ -71,8 +71,8 @@ class JobLimits:
     def sampling(self, seed: int) -> SamplingOptions:
         """Return the options of one random search.
 
-        `compare=0` skips the breadth-first search for the length of a shortest counterexample.
-        Deviations are the same for every seed, so only seed 0 explores them.
+        `compare=0` skips the breadth-first search for the length of a shortest counterexample. Only
+        seed 0 tries deviations from the default schedule, since every seed would try the same ones.
         """
         return SamplingOptions(
             self.strategy,
@@ -147,7 +147,8 @@ class JobChecker(ReportsDeaths, KeepsModels):
 
     def columns(self, result: Result) -> JobRow:
         """Return the columns that hold the result."""
-        # Only a warm search can cache these: its systems stay alive, and its warnings never vary.
+        # Cache the systems' descriptions only in a warm search, where each `id` stays valid and the
+        # warnings never vary.
         descriptions = {} if self.kept.search is None else self.kept.descriptions
         if id(result.system) not in descriptions:
             descriptions[id(result.system)] = result.system_json()

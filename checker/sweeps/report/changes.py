@@ -88,7 +88,10 @@ def entry_name(row: Row, varied: list[str]) -> str:
 
 
 def overlap_sentence(comparison: Row) -> str:
-    """Return a note on the "violated by both" entries that are also broken or fixed, or ""."""
+    """Return a note that counts the configurations listed twice, or "" if there are none.
+
+    Both protocols violate one property in these, while another property is broken or fixed.
+    """
     both = overview.required_configurations(comparison, "both_violate")
     counts = {
         change: len(both & overview.required_configurations(comparison, change))

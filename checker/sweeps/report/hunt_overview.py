@@ -350,7 +350,8 @@ def discoveries(summary: HuntSummary) -> list[Discoveries]:
 
     def curve(rows: list[Row], seeds: int) -> Curve:
         found = sorted(row["first_seed"] - before for row in rows)
-        return Curve(found, max([seeds, *found]))  # an interrupted hunt has gaps
+        # An interrupted hunt skips seeds, so a failure's position may exceed the number run.
+        return Curve(found, max([seeds, *found]))
 
     curves = []
     for hunt in summary.hunts:

@@ -54,7 +54,7 @@ class ConfigurationTotals:
     has_error: bool = False
     runs: int = 0
     whole_runs: int = 0  # the random runs of a hunt that ended without a failure
-    # Whole runs that left a property untested.
+    # By property, how many of the `whole_runs` did not test it.
     unjudged: Counter[str] = field(default_factory=Counter)
     traces: dict[str, tuple[tuple[int, ...], ViolationEntry]] = field(default_factory=dict)
     warnings: set[CodedWarning] = field(default_factory=set)  # empty for a hunt

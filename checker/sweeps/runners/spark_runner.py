@@ -69,9 +69,9 @@ def run_on_spark(
     deadline: float = inf,
 ) -> None:
     """Add the rows of the batches' jobs to the store, as their tasks end."""
-    # If rows live only in Spark's cache, tasks must not stop early, since Spark must be able to
-    # recompute them. Waves are large then: no row survives a kill anyway, and each wave lengthens
-    # the DataFrame's query plan.
+    # If rows live only in Spark's cache, tasks must not stop early, since a recomputed task must
+    # give the same rows. Waves are large then: no row survives a kill anyway, and each wave
+    # lengthens the DataFrame's query plan.
     is_cached = isinstance(store, CachedStore)
     queue = TaskQueue(batches, may_stop_early=not is_cached)
     waves: dict[Action[Receipts], list[Task]] = {}
@@ -91,9 +91,9 @@ def run_on_spark(
                 on_progress(f"{done:,} of {total:,} jobs, {running:,} running{retried}")
                 known = sum(tasks.total for tasks in progress.values())
                 store.watch.poll(TaskProgress(done=done, total=known, running=running))
-                # Raise the slot count if executors have joined. The next stage starts with it,
-                # since Spark releases executors that have no task. Take the minimum of two polls,
-                # since one poll counts a slot twice if the slot moves to a later wave meanwhile.
+                # Raise the number of task slots if executors have joined. Store it for the next
+                # stage, since Spark releases executors that have no task. Take the minimum of two
+                # polls, since one poll counts a slot twice if it moves to a later wave meanwhile.
                 slots = store.slots = max(slots, min(running, running_before))
                 running_before = running
                 size = slots * TASKS_PER_SLOT if is_cached else ceil(slots / WAVES_PER_CLUSTER)

@@ -82,7 +82,8 @@ class Tally:
     # What the seeds without an error have tested, by configuration.
     totals: dict[int, HuntTotals] = field(default_factory=partial(defaultdict, HuntTotals))
     notes: set[tuple[int, str]] = field(default_factory=set)  # each with its configuration
-    # By configuration and node attribute: the most repeats of a move after which it still grew.
+    # By configuration and node attribute: the most times that a run repeated one move with the
+    # attribute still growing.
     still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
     has_old_rows: bool = False  # whether some seed has no facts that this release can read
     findings: list[JobRow] = field(default_factory=list)

@@ -44,9 +44,9 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 @dataclass(kw_only=True)
 class SeedRunner(ReportsDeaths, SharesSetup):
-    """A job function that runs one seed.
+    """A job function that makes the random run for one seed.
 
-    It holds the hunts' settings, because a job's payload is pickled again for every few seeds.
+    The settings are kept here, and not in each job's payload, which is pickled far more often.
     """
 
     names: Sequence[JobRow]  # the columns that name each configuration
@@ -203,7 +203,8 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         with hunter.guarded():
             coverage.clear()
             run = judge.run(seed)
-            # Read the coverage inside `guarded()`, whose exit may repeat calls of earlier seeds.
+            # Read the coverage before leaving `guarded()`. Its exit may repeat calls of earlier
+            # seeds, whose lines would then count for this seed.
             lines = coverage.printed(KNOWN_PROTOCOLS[self.hunts[number].config.protocol])
         facts = judge.facts(run)
         run = replace(run, failures=run.failures or run.inherited)

@@ -85,7 +85,10 @@ class World:
         return replace(self, moves=self.moves - 1, unfinished=self.unfinished + 1)
 
     def restored(self) -> World:
-        """Return the world with all flapping links up again. No move may create a cycle in it."""
+        """Return the world as it will be once all temporarily failed (flapping) links are back.
+
+        Moves must not create a cycle in that future tree.
+        """
         return self
 
 

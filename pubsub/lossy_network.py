@@ -96,7 +96,9 @@ def classes_in(model: ComparableNetwork) -> tuple[Any, Any, bool]:
             f"a measurement of delivery cannot keep the model's own `{name}`; leave that out"
         )
     [broker], [subscriber] = kinds
-    if model.settles:  # undo `with_late_ends`: here moves wait until link failures are noticed
+    # Drop the subclass from `reconnect.py`, which delays news of a link's failure. In a
+    # measurement, moves wait until failures are noticed.
+    if model.settles:
         broker = broker.__bases__[0]
     return broker, subscriber, line_of(brokers[0]) in nodes
 

@@ -35,7 +35,10 @@ def line_of(broker: str) -> str:
 
 
 def require_done(hook: str, result: object) -> None:
-    """Raise ModelError if a hook has returned LATER: a move that is put off is never tested."""
+    """Raise ModelError if `result` is LATER, for a hook that may not defer its work.
+
+    Deferring would block the move that called the hook, so that move would go untested.
+    """
     if result is LATER:
         raise ModelError(f"{hook} cannot return LATER; keep the work in an attribute")
 
@@ -58,7 +61,9 @@ class Direct(NamedTuple):
 class Participant(Node):
     @classmethod
     def _variant_guards(cls) -> tuple[Any, ...]:
-        """Return the purity checks for a user's changes to a bundled protocol, if this runs any."""
+        """Return the purity checks for the functions that a user has replaced in a bundled
+        protocol.
+        """
         return ()
 
     def send(self, to: str | None, message: Any, *, connection: int | None = None) -> None:

@@ -182,7 +182,8 @@ class PaperSubscriber(PaperNode, Subscriber):
     def become(self, node: SubscriberNode, sends: Sends = ()) -> None:
         for event in node.own.received[len(self.own.received) :]:
             self.deliver(event)
-        # Keeping `received` multiplies the states, so drop it unless a user's code may read it.
+        # The list of received events multiplies the states. Clear it, unless the user has changed
+        # the subscriber's code, which may then read it.
         is_plain = isinstance(self.family.acts.clients, ModuleType)
         self.own = replace(node.own, received=()) if is_plain else node.own
         for to, message in sends:

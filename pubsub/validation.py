@@ -69,7 +69,8 @@ def validate_class(kind: object, base: type) -> None:
         if name in hooks or name == "__init__":
             validate_signature(where, method, getattr(base, name))
         elif name in HOOKS_OF and name in vars(base):
-            if name not in inspect.unwrap(method).__code__.co_names:  # as in `super().receive`
+            # An override must call the base method, as in `super().receive`.
+            if name not in inspect.unwrap(method).__code__.co_names:
                 hook = next(hook for hook in HOOKS_OF[name] if hook in hooks)
                 raise ModelError(f"{where} hides that of pubsub.{base.__name__}; write {hook}")
         elif name.startswith("on_") and not may_be_called(name, own.values()):

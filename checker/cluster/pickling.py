@@ -104,7 +104,8 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
     def reducer_override(self, obj: Any) -> Any:
         """Return the recipe to rebuild `obj`, and tell the builder what that depends on."""
         if isinstance(obj, type | ModuleType) and self.is_own(obj):
-            # Python stores annotations on first use, and the digest must not depend on that use.
+            # Reading `__annotations__` may create it. Always read it, so that the pickle's digest
+            # is the same whether or not other code has done so.
             with suppress(Exception):  # since Python 3.14, this evaluates them
                 _ = obj.__annotations__
         if isinstance(obj, ModuleType):
@@ -223,8 +224,8 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
     class_names: dict[type, str] = {}
     files: set[str] = set()
     with user_modules_by_value(getattr(value, "__module__", None) or "") as by_value:
-        # Pickling finds lazy imports, files and classes, which the pickle itself must record. So
-        # it is repeated until a pass finds nothing new.
+        # Pickling discovers imports within functions, data files and classes. The pickle must
+        # record these too, so repeat it until nothing new is found.
         while True:
             # A lazy import must yield the pickled classes, and not second copies from the file.
             modules = {name: sys.modules[name] for name in sorted(by_value & {*builder.modules})}

@@ -204,7 +204,8 @@ def perform(
     """Run the rehearsed steps, yielding after the start and after each. Then evaluate `name`."""
     executor = live_lockstep(builder, model).executor
     if (objects := executor.objects) is not None:
-        # To undo a deferred input, an object is rebuilt from its earlier inputs. Mute that.
+        # If a handler defers its input, the node is rebuilt by replaying its earlier inputs. Tell
+        # the caller, which mutes the replay.
         objects.before_rebuild = partial(note_rebuild, True)
         objects.on_rebuild = lambda _: note_rebuild(False)
     executor.rng.setstate(rehearsal.random_state)

@@ -224,9 +224,10 @@ class Lockstep:
         return Position(state, matches[0])
 
     def continue_alone(self, state: State) -> NoReturn:
-        """Finish an execution without the tables, which lack its state, and raise Inconclusive.
+        """Run on with the executor alone, checking only properties. Then raise Inconclusive.
 
-        The search has warned that it skipped some set orders. So only a violation contradicts it.
+        This is for a state that the tables lack because the search skipped some iteration orders of
+        sets. The search has warned of that, so only a violated property counts as a mismatch.
         """
         executor = self.executor
         if not self.executed("constraint", lambda: executor.is_within_bounds(state)):
@@ -316,11 +317,16 @@ class Lockstep:
     # ---- disagreements ---------------------------------------------------------------------------
 
     def executed(self, subject: str, function: Callable[[], T]) -> T:
-        """Call `function` for the executor. An exception that the search missed is a mismatch."""
+        """Call `function` on the executor's side. An exception that the search missed is a
+        mismatch.
+        """
         return self.without_exception(function, lambda text: (subject, text, "raises nothing"))
 
     def searched(self, subject: str, function: Callable[[], T]) -> T:
-        """Call `function` for the tables. It may raise in a state that the search never visited."""
+        """Call `function` on the search's side, and report an unexpected exception as a mismatch.
+
+        Such an exception can occur in a state that the search never visited.
+        """
         return self.without_exception(function, lambda text: (subject, "reaches this state", text))
 
     def without_exception(

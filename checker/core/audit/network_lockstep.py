@@ -36,8 +36,9 @@ class NetworkLockstep(Lockstep):
     """A `Lockstep` that also compares nodes. `compiler` must have built the search's model."""
 
     executor: NetworkExecutor
-    # Whether to cache restored snapshots. A replay sees each state once, and turns this off. It
-    # then only peeks at an asyncio program, which the next state can reuse.
+    # Whether to cache the nodes restored from snapshots. A replay sees each state once, and turns
+    # this off. It then inspects an asyncio program in place, so that the next state can reuse the
+    # program.
     keeps_copies = True
 
     def __init__(
@@ -178,7 +179,7 @@ def lockstep_of(runtime: Runtime) -> type[NetworkLockstep]:
 def is_same_channel(live: Any, searched: Any) -> bool:
     """Cheaply test whether two channels hold the same messages. False means "unknown".
 
-    Comparing packets by digest suffices, because `Wire` has compared each with its message.
+    Equal digests suffice, since each serialized message was compared with its original when sent.
     """
     if type(live) is not tuple or type(searched) is not tuple or len(live) != len(searched):
         return False

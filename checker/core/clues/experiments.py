@@ -143,7 +143,8 @@ class Experiments:
         nodes = (n for s in run.states for n in self.case.presenter.nodes(model, s).values())
         if not all(state.is_thawable for node in nodes for state in getattr(node, "variants", ())):
             return False
-        # A state in which a handler has raised is outside the constraints.
+        # This also rejects a run in which a handler raised, since such a state breaks the
+        # constraints.
         with self.replica.limited():
             return all(map(model.satisfies_constraints, run.states))
 
@@ -176,7 +177,7 @@ def ordered_trials(case: Investigation, first_steps: Sequence[int]) -> Iterator[
 
 
 def trials_in(case: Investigation, number: int) -> Iterator[Trial]:
-    """Yield a trial of the opposite outcome for each test in a step; of both if that is unknown."""
+    """Yield a trial that reverses each test in a step. If a test's outcome is unknown, try both."""
     seen = set()
     for node in case.callers(number):
         for statement in reversed(case.record(number, node).statements):
@@ -203,7 +204,8 @@ def experiment_clue(case: Investigation, trial: Trial) -> Clue:
     is_own = trial.test is getattr(trial.statement.tree, "test", None)
     test = "this test" if is_own else f"`{shortened(ast.unparse(trial.test), MAX_SOURCE // 2)}`"
     forced = f"forced {str(trial.outcome).lower()}"
-    # The test is forced wherever the step runs it.
+    # The test is forced in every node that the step runs, so name a node only if it is the only
+    # one.
     if case.callers(trial.step) == [trial.node]:
         forced += f" in {trial.node}"
     text = f"experiment: with {test} {forced}, this run passes"

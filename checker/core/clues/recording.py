@@ -170,7 +170,8 @@ class Recorder(LineWatch):
         return self.follow
 
     def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
-        # Turn off the choice of set orders, so that our reading a set uses none of the handler's.
+        # The checker chooses the order of each set that a handler iterates over. Suspend that, or
+        # the recorder's own reads would use up the handler's choices.
         orders, ORDERS.value = ORDERS.value, None
         try:
             self.take(frame, event, argument)
@@ -230,7 +231,8 @@ class Recorder(LineWatch):
         activation.line = line
         tree = file.statements.get(line) if file else None
         running = activation.statement
-        # The lines of one statement may come in any order.
+        # A statement may span lines, which run in any order. Moving between them starts no new
+        # statement.
         if file is None or tree is None or (running and running.tree is tree and line != previous):
             return
         conclude(activation, line)
@@ -304,7 +306,7 @@ def is_loaded(name: ast.Name) -> bool:
 
 
 def leads_to(test: ast.stmt, statement: ast.stmt) -> bool:
-    # A test further down has run in an earlier round of a loop.
+    # A test below the statement ran in an earlier loop iteration, so it does not count.
     is_above = test.lineno < statement.lineno
     return is_above and isinstance(test, ast.If | ast.While) and controls(test, statement.lineno)
 

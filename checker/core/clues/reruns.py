@@ -261,8 +261,8 @@ def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
         finally:
             for guards in builder.all_guards():
                 is_valid &= not guards.undo_changes()
-        # Raise to skip the builder's final checks, which would repeat forced calls and get other
-        # results.
+        # Leave by an exception, to skip the builder's final checks. They would repeat the changed
+        # handler calls without the change, and get other results.
         raise Inconclusive
 
     with suppress(Exception):

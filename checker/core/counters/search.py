@@ -204,7 +204,8 @@ class CounterSearch:
         with counting(None):
             for finding in own.found:
                 real = self.confirmed(finding.name, finding.path, model, findings)
-                # An impossible state may have endless successors, so raise the resolution at once.
+                # The twin has reached a state by a path that is impossible with ints. Its search
+                # may never end from there, so raise the resolution at once.
                 if real is None and finding.is_shortest and (sharper := ledger.sharpened()):
                     ledger.needs = sharper.has
                     raise Inexact

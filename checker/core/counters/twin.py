@@ -53,7 +53,8 @@ class Twin(Review):
         builder.recorder = original.recorder
         builder.handler_functions = original.handler_functions
         self.builder = builder
-        self.followed: Layout | None = None  # changes unless a rebuild only adds steps
+        # The real model's layout at the last `follow`. A rebuild that only adds steps keeps it.
+        self.followed: Layout | None = None
         self.shares_fairness = False  # whether a fairness class has named a counter
         renumbering = Renumbering(
             numbers=lambda slot, value: numbers_in(value),
@@ -136,7 +137,8 @@ class Twin(Review):
 def may_equal(point: Point, others: frozenset[Point]) -> bool:
     """Return whether the real value of `point` may equal that of any point in `others`.
 
-    A value may exceed its least value, and by more if its level is higher.
+    A point gives only a lower bound, and a higher level exceeds its bound by at least as much. So
+    two points may be equal if their bounds are, or if the lower bound has the higher level.
     """
     family, level, least = point
     return any(

@@ -321,7 +321,7 @@ class CycleSearch:
     def grown(self, states: Sequence[State]) -> GrownPart | None:
         with self.tolerating_errors():
             part = self.parts.grown(states) if len(states) > 2 else None
-            # A queue cannot outgrow a capacity, however many rounds that would take.
+            # Ignore a growing queue if the network has a `capacity`, which must stop it eventually.
             if part and (part.queue is None or self.network.capacity == ALL):
                 return part
         return None
@@ -399,9 +399,9 @@ class CycleSearch:
     def is_endless(self, loop: Sequence[int], states: Sequence[State]) -> bool:
         """Return whether these rounds prove that the cycle can be repeated forever.
 
-        They do if only queues change, and every round must receive the same messages. A constraint
-        spoils the proof, since it could exclude a longer queue. So does a clock tick, since it
-        makes waiting messages overdue.
+        They do if only queues change, and each round is sure to receive the same messages as the
+        last. A constraint spoils the proof, since it could exclude a longer queue. So does a clock
+        tick, since it makes waiting messages overdue.
         """
         if self.model.constraints or any(is_tick(self.model.steps[index]) for index in loop):
             return False

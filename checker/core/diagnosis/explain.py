@@ -53,7 +53,7 @@ def diagnose(
     max_effort = min(max_effort, diagnosis_of(system.runtime).max_effort)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
-    # Treating dicts that differ only in order as equal needs verifying, so sample runs don't.
+    # Sample runs keep dicts of different order apart, since merging them would need verifying.
     exact = replace(system, merges_dicts=False)
     try:
         # Leave queues to the sample runs below, which can prove that a queue grows forever.
@@ -98,9 +98,10 @@ def quick_cycle(
 
 
 def impossible_growth(system: BuildableNetwork) -> Conflict | None:
-    """Find a growing cycle, and return the timing conflict that rules it out, if there is one.
+    """Look for a cycle that enlarges the state, but that exact timing makes impossible.
 
-    The model is widened: its durations are rounded to coarse ticks, which adds executions.
+    The durations of `system` are rounded to coarse ticks, which allows extra executions. Return the
+    timing conflict that rules the cycle out, or None.
     """
     budget = Budget(MIN_SAMPLE_STEPS, Deadline(inf))
 

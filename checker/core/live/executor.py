@@ -73,7 +73,9 @@ class Executor:
         )
 
     def applies(self, prop: Property, state: State) -> bool:
-        """Return whether this state alone can violate a property."""
+        """Return whether `prop` is checked in this state. Some kinds apply only when it is
+        quiescent.
+        """
         if prop.kind is PropertyKind.RUN:
             is_spent = self.model.spent(tuple([state[slot] for slot in self.model.budget]))
             return is_spent and self.is_quiescent(state)

@@ -34,8 +34,8 @@ class HandlerCalls:
     def call_live(self, call: HandlerCall, node: LiveState) -> Sequence[Any]:
         """Call a handler, and return its outcomes, or [] if it defers by returning LATER.
 
-        A deferred call must be undone. A long history is rewound, and a short one is replayed
-        later.
+        A deferred call must be undone. Usually the node is rebuilt later from its past inputs. If
+        it has many and has deferred before, an undo point is saved before the call instead.
         """
         point = None
         if call.name in self.deferring and node.history.length > LONG_HISTORY:

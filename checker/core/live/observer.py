@@ -194,9 +194,10 @@ class Observer:
         self.seen.add(key)
 
     def require_progress(self, before: Any, state: Any, changed: Sequence[int]) -> None:
-        """Raise Unobservable if a step seems to have changed nothing.
+        """Raise Unobservable if steps that touch only nodes lead to the same node states twice.
 
-        A state whose steps change nothing is quiescent, but only snapshots can show that.
+        Such steps may be changing nothing. The state could then be quiescent, which only a run on
+        snapshots can tell.
         """
         count = len(self.slots)
         if before[count:] != state[count:]:
@@ -211,10 +212,11 @@ class Observer:
     def failures_at_rest(
         self, state: State, untried: Sequence[int], cut_off: Sequence[int] = ()
     ) -> list[str]:
-        """Return the properties that fail because no node can act, or no fair step is enabled.
+        """Return the properties that fail if the run ends in this state.
 
-        `untried` has the steps that may still be enabled. `cut_off` has the steps that are enabled
-        but would exceed the model's bounds.
+        Some apply once no node can act, and others once no fair step is enabled. `untried` has the
+        steps that may still be enabled. `cut_off` has the steps that are enabled but would exceed
+        the model's bounds.
         """
         executor = self.executor
         steps = executor.model.steps

@@ -222,7 +222,10 @@ class Comparison:
         return None
 
     def sharing(self, pair: Pair) -> Difference | None:
-        """Return a difference if the two objects were not first visited together."""
+        """Return a difference if either object was already visited with another partner.
+
+        Then one side shares an object between two places where the other side does not.
+        """
         live = self.partners[0].setdefault(id(pair[1]), pair)
         searched = self.partners[1].setdefault(id(pair[2]), pair)
         if live is searched:

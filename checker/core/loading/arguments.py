@@ -20,7 +20,8 @@ from .factories import GRAPH, ParamText, convert, expected_types, function_of, p
 
 class Argument(NamedTuple):
     value: object
-    typed_text: str | None = None  # the source text, if it needs the annotation to yield `value`
+    # The text to store for `--set`, if only the annotation can turn it back into `value`.
+    typed_text: str | None = None
     warning: CodedWarning | None = None
 
 

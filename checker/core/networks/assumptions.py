@@ -46,7 +46,7 @@ def link_assumptions(net: Network) -> Iterator[str]:
         yield f"{links}{joint} lose messages only when they are down{others}"
     if synchronous := sorted({"–".join(sorted(link)) for link in net.synchronous}):
         yield f"synchronous delivery on {', '.join(synchronous)}"
-    # `assumed_faults` states the budgets that are given by link.
+    # Budgets for single links are left out here, since `assumed_faults` states them.
     if FaultBudget(net, "losses").is_random:
         yield "messages are lost independently, on arrival"
     elif net.losses and not isinstance(net.losses, Mapping):

@@ -49,9 +49,9 @@ def planned_seeds(manifest: Mapping[str, Any]) -> int | None:
 
 
 def stopped_note(manifest: Mapping[str, Any], runs: int, configurations: int) -> str:
-    """Return a note on how many requested runs were made, or "" unless `--seconds` cut them short.
+    """Return a note that `--seconds` ended the sweep before all requested runs, or else "".
 
-    The time limit lowers the manifest's `seeds`, but `seed_stop` still has the end of the request.
+    The time limit lowers the manifest's `seeds`, so the request is computed from `seed_stop`.
     """
     seeds = (manifest.get("planned") or {}).get("seed_stop", 0) - manifest["asked"].get("seed", 0)
     requested = seeds * configurations

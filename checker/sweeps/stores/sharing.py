@@ -1,6 +1,7 @@
-"""Detects whether Spark executors see the driver's folder, and not just another at that path.
+"""Detects whether Spark executors share the driver's output folder.
 
-Spark does not check this: each executor would write to its own disk, and the job would succeed.
+On another machine, the same path may name a different folder. Spark does not check this: each
+executor would write to its own disk, and the job would succeed.
 """
 
 from __future__ import annotations

@@ -77,7 +77,10 @@ def load_recording(
 
 
 def released_states(step: TraceStep) -> Iterator[tuple[State, str]]:
-    """Yield each state that an older release may have reached by this step, and the fix since."""
+    """Yield each state that an older release's bug may have produced in this step.
+
+    Each comes with a description of the fix.
+    """
     # Slow to import.
     from roamcheck.model.papers.aodv_corrections import CORRECTION, former_aodv_state
 
@@ -102,7 +105,8 @@ def config_for_trace(
         return header.base_config()
     if protocol is None:
         if header.variant is not None and is_python(target):
-            # Advise `target`: the usual error names the recorded file, which may predate a fix.
+            # Suggest the file in `target`. The usual error names the recorded file, which may be an
+            # older version.
             advice = f"--protocol {shell_command(str(target))}, or in Python with protocol="
             raise UsageError(
                 f"{path}: is a trace of the variant {header.variant.name}; name it with {advice}"

@@ -255,10 +255,11 @@ class HuntTotals:
             self.size = RunSize(*map(max, size, self.size or size))
 
     def unreached_lines(self, *, has_failed: bool, inherited: int) -> tuple[Unreached, ...]:
-        """Return the code limits and lines that no run has reached, or nothing if a run failed.
+        """Return the lines and limits in the user's code that no run has reached, unless one
+        failed.
 
-        `inherited` counts the runs that the unchanged protocol fails too. They count only as far as
-        they were judged.
+        `inherited` counts the runs that the unchanged protocol fails too. If there are any, a line
+        may have run without being judged, and its entry says so.
         """
         doubt = ", or went unjudged" if inherited else ""
         lines = (each.entry(doubt) for each in self.missed_lines)

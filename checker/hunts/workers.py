@@ -147,7 +147,9 @@ class HuntWorkers(Generic[R]):
         leading: Counter[tuple[str, str]],
         are_optional: bool,
     ) -> None:
-        """`leading` counts the failures of the seeds that the hunt has run by itself."""
+        """Set up the pool. `leading` counts by kind the failing runs that the hunt has had so
+        far.
+        """
         if not CAN_FORK:
             raise UsageError("--workers needs os.fork, which Windows lacks; omit it, or use WSL")
         if count > MAX_WORKERS:
@@ -197,7 +199,7 @@ class HuntWorkers(Generic[R]):
             return pickle.loads(reply.value)
         with self.hunter.guarded():
             value = repeat()
-        if reply.refusal is not None:  # impure code need not misbehave twice
+        if reply.refusal is not None:  # raise the worker's error, even if the repeat succeeded
             raise ModelError(reply.refusal)
         return value
 

@@ -31,14 +31,14 @@ from .matching import Cursor, Match, MonitorFailure, copy_cursor, is_single_node
 from .reader import LogLine
 from .selection import Stage, StepSelector
 
-# Limits on the states visited since a further line last matched.
+# The search gives up after this many states without a newly matched line.
 MAX_STALLED_STATES = 100_000
 MAX_GREEDY_STATES = 2_000  # for the greedy pass, if the network has faults or time
 MAX_EXACT_STATES = 3_000  # for the exact pass, if the network has no faults or time
 
 GRACE_SECONDS = 2  # each newly matched line leaves the search at least this much time
 MAX_FINISHING_STATES = 3_000  # once all lines match but steps are still pending
-# Ticks are simulated this far to name the pending steps. An hour may take millions.
+# The most clock ticks simulated to find which steps are due next. An hour may take millions.
 MAX_AWAITED_TICKS = 200
 # In the search order, this many unlogged handler calls cancel one matched line. Otherwise the
 # search could follow such calls forever.
@@ -362,10 +362,11 @@ class LogSearch(StepSelector):
 
     @cached_property
     def unlogged_node_steps(self) -> list[int]:
-        """The steps that no log may show: of heartbeats, unlogged nodes and nodes that can crash.
+        """The node steps that may leave no log line.
 
-        The list is empty if the network has faults or time. The order of these steps then matters,
-        so the search must place them.
+        These are the steps of heartbeats, of nodes without a log, and of nodes that can crash. The
+        list is empty if the network has faults or time, since the search must then find their
+        order.
         """
         if self.has_fault_model:
             return []
@@ -446,11 +447,11 @@ class LogSearch(StepSelector):
         return self.raises(cursor) or next(self.pending_steps(tuple(cursor.state)), None) is None
 
     def may_finish(self, state: State) -> bool:
-        """Return whether faults could explain why the pending steps are in no log.
+        """Return whether to search for faults that explain why the pending steps are in no log.
 
-        Searching for such faults is costly, so two cases return False at once. A log without `end`
-        needs no explanation. A running timer cannot be explained, unless its node can crash for
-        good.
+        That search is costly, so a model with faults skips it in two cases. If a log lacks `end`,
+        the steps may simply have come later. And no fault stops a running timer, unless its node
+        can crash for good.
         """
         if self.exception is not None or not self.has_fault_model:
             return True

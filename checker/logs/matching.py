@@ -143,10 +143,10 @@ class Matcher:
             self.steps_by_key.setdefault(self.key(step), []).append(number)
 
     def key(self, step: Step) -> tuple[str, ...]:
-        """Return the key under which a log line finds this step: the logged event, then names.
+        """Return the step's key in `steps_by_key`, where a log line looks up its possible steps.
 
-        It is (event, node) or (event, node, peer) for a step of one node, and ("move", actor,
-        published event) for any other. A node that notices a broken link logs "left".
+        The key is (event, node) or (event, node, peer) for a step of one node, and ("move", actor,
+        published event) for any other. The event for noticing a broken link is "left".
         """
         arguments = dict(step.arguments)
         if step.action == "notice":
@@ -201,7 +201,7 @@ class Matcher:
         return [*named, *learning, *find(("move", "", ""), [])]
 
     def is_atomic(self, line: Mapping[str, Any]) -> bool:
-        """Return whether the peer takes part in the step in which a link changes."""
+        """Return whether the link change in this log line is one step for both ends of the link."""
         return "connection" not in line and self.layout.lanes == 1
 
     # ---- Matching one step -----------------------------------------------------------------------
@@ -451,7 +451,8 @@ class Matcher:
 def logged_actor(step: Step) -> str:
     """Return the name by which a log identifies who makes this move, or "" if there is none.
 
-    `former_key` is used if it is set, since a log does not name the arguments of a function move.
+    Logs omit the arguments of a move that calls a user's function, so the step's older description,
+    `former_key`, is used if it is set.
     """
     return actor_of(*(step.former_key or (step.action, step.arguments)))
 

@@ -169,10 +169,9 @@ class StepSelector(Matcher):
                     yield [*self.logged_matches(cursor, node, line), *losses]
 
     def in_dialling_order(self, matches: list[Match]) -> list[Match]:
-        """Filter `matches` so that a node accepts each peer's oldest pending TCP connection first.
+        """Return `matches` with only the oldest pending TCP connection from each peer to each node.
 
-        Logs do not say which two ends belong together, but a listening socket accepts them in
-        order.
+        Logs do not say which connection was accepted, but a listening socket takes the oldest.
         """
         first: dict[object, Match] = {}
         for index, match in enumerate(matches):

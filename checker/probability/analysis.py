@@ -53,9 +53,9 @@ GRAPH_BYTES = 800  # the memory per state for its edges and the solver's arrays
 # this many layers. A layer holds the states that need the same number of losses.
 FIRST_TEST_WORK = 150_000
 FIRST_TEST_LAYERS = 32
-# Maps a number of states to a probability. Beyond that many states, the search also ends if the
-# unexplored part is less likely than that. Otherwise a result of 0, which has no significant digit,
-# would never be final. The solver's own floor is 1e-280.
+# Each entry (states, p) lets a search with more states stop once its unexplored part is less likely
+# than p. Otherwise a result of 0, which has no significant digit, would never be final. The
+# solver's own floor is 1e-280.
 NEGLIGIBLE = {0: 1e-250, 50_000: 1e-30, 500_000: 1e-12}
 SETTLED = "further losses are too unlikely to matter"
 NO_GOALS = "a goal is about some execution, not about each one"
@@ -240,8 +240,8 @@ class AnalysisRun:
             search.explore_layer(overdue, limit, self.analysis.progress)
             work = search.work
             widest = max(widest, len(search.next_layer))
-            # Test later if the layers shrink. The search will probably finish, and then a
-            # probability of 0 is exact.
+            # If the layers shrink, put off the test for stopping early. The search will probably
+            # finish, which makes a probability of 0 exact.
             is_growing = not search.queue and len(search.next_layer) == widest
             is_due = work >= (due_work if is_growing else overdue) or search.layer >= due_layer
             if is_due and not search.is_complete:

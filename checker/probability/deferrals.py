@@ -71,7 +71,7 @@ def values(search: LossSearch, slot: int, states: Iterable[int]) -> list[Any]:
 def timers_of(search: LossSearch, layout: NodeLayout, node: str) -> set[str]:
     """Return the names of a node's timers in all explored states.
 
-    The states with a deferral would not suffice, since a message can also wait on a failed link.
+    All states count, since a message can wait on a failed link as well as by being deferred.
     """
     names: set[str] = set()
     if layout.has_handler(node, "timers"):

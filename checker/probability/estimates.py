@@ -41,7 +41,7 @@ class Estimates:
         self.interrupted = False
 
     def shape(self, rates: Sequence[float]) -> Hashable:
-        """Return the key of the process for these rates in `shapes`."""
+        """Build the process for these loss rates if it is new, and return its key in `shapes`."""
         key = tuple(rate if rate in (0, 1) else None for rate in rates)
         if key not in self.shapes:
             self.shapes[key] = Objectives(self.graph.process.with_certain_coins(rates))

@@ -169,10 +169,9 @@ class _PolicyIteration:
         return rewards
 
     def improve(self, values: list[Decimal], bonuses: list[Decimal], doubt: int) -> bool:
-        """Switch to better choices, and return whether there were any.
+        """Switch the policy to better choices, and return whether there were any.
 
-        A choice that ties within the rounding error counts as better if `doubt` is 1, not if it is
-        -1.
+        `doubt` settles ties within the rounding error: 1 switches, and -1 keeps the old choice.
         """
         values = values + self.best_exits
         margin = 1 - doubt * self.sign * 10 * self.error

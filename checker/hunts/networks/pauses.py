@@ -63,11 +63,11 @@ def heavy_tailed(rng: Random, mean: int) -> int:
 
 
 def long_exchange(run: FastRun) -> int:
-    """Return the most steps between two moves, if that is many and no timer has fired; else 0.
+    """Return the length of the run's longest message exchange: the most steps between two moves.
 
-    Only a run reveals how long a download of 40 blocks takes, so a random pause seldom ends at its
-    last block. As in probabilistic concurrency testing (PCT), a second run therefore spreads its
-    moves over the measured length.
+    Return 0 if the exchange is short, or a timer has fired. Otherwise a second run spreads its
+    moves over this length, as in probabilistic concurrency testing (PCT). Without the measurement,
+    a random pause would seldom end at, say, the last of a download's 40 blocks.
     """
     steps = run.steps
     if run.ending not in PASSING or run.rest_timed_out:
@@ -90,7 +90,10 @@ def any_scale(rng: Random, longest: int) -> int:
 
 
 def periods_before_moves(steps: Sequence[GraphStep]) -> Iterator[list[int]]:
-    """Yield, for the pause before each move, the positions at which its busiest timer fires."""
+    """For each move, yield the indices in `steps` at which the busiest timer fired just before.
+
+    Only the timeouts since the previous move count.
+    """
     firings = defaultdict[object, list[int]](list)
     for position, step in enumerate(steps):
         if step.action == "timeout":

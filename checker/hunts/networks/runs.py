@@ -76,7 +76,7 @@ class GraphStep(NamedTuple):
 
     @property
     def is_queued_loss(self) -> bool:
-        """Whether it loses a message behind the head of a FIFO channel."""
+        """Whether the step loses a message that is not the first in its FIFO channel."""
         return self.action == "lose" and not self.detail and self.choices[:1] > (0,)
 
     def renamed(self, names: Mapping[str, str]) -> GraphStep:
@@ -121,7 +121,7 @@ class LongBurst(NamedTuple):
 
 
 class Ending(Enum):
-    """Why a run has ended. The JSON of a hunt has the names of the first four."""
+    """Why a run has ended. The JSON output uses the names of the first four members."""
 
     REST = "came to rest"
     CYCLE = "repeated a state"
@@ -138,7 +138,7 @@ INCOMPLETE = frozenset({Ending.STEP_LIMIT, Ending.CONSTRAINT, Ending.UNFAIR_CYCL
 
 
 class Shortfall:
-    """Warnings that a pass left much untested. One supporting run is enough, if none refutes it."""
+    """Warnings that a passing test covered little. One run can trigger each, if none refutes it."""
 
     NO_STEP = CodedWarning(
         Code.IDLE_NETWORK,
@@ -233,7 +233,7 @@ class FastRun(HuntRun):
 
     @property
     def is_complete(self) -> bool:
-        """Whether it has an end that can be judged."""
+        """Whether the run has an end at which its properties can be judged."""
         return self.ending not in INCOMPLETE
 
     @property

@@ -188,7 +188,10 @@ def with_search(hunt: NetworkHunt, run: FastRun, seed: int) -> SearchedRun:
 
 
 def result_of_failures(hunt: NetworkHunt, run: SearchedRun) -> Result:
-    """Return the verdicts and traces of a run's failures. A worker's search is repeated."""
+    """Return the verdicts and traces of a run's failures.
+
+    A run from a worker process has lost its `confirm`, so its search is repeated here.
+    """
     confirm = run.confirm
     if confirm is None:
         seed, tries, selected = run.origin

@@ -76,7 +76,10 @@ class Claim(NamedTuple):
 
 
 def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
-    """Return the tuples that may be a rank. Their integers share a container or a name as key."""
+    """Return the tuples of a form's values that may hold a rank, such as (-seqno, metric).
+
+    A tuple's integers are in the same container, or are stored under the same node name.
+    """
     groups: dict[object, list[int]] = defaultdict(list)
     for index, path in enumerate(layout.paths, 1):
         for key in (path[:-1], *(part for part in path if type(part) is Named)):

@@ -39,8 +39,8 @@ def overrides_send(broadcast: FrameType) -> bool:
 class Everyone:
     """A placeholder for a list of all nodes. Only `broadcast` may use it.
 
-    Each list needs its own instance: two lists may differ, but tuples skip `==` for identical
-    items.
+    Comparing two such lists must stop the proof, since they may differ. So each has its own
+    instance: a tuple would not call `==` on identical items.
     """
 
     def __init__(self, kind: type) -> None:
@@ -121,7 +121,10 @@ class Forms:
         self.slots: dict[type, dict[str, Any]] = {}
 
     def is_unique(self, value: Any) -> bool:
-        """Return whether forms keep `value` by identity. Run-time checks forbid changing it."""
+        """Return whether a form refers to `value` itself, instead of splitting it into parts.
+
+        Run-time checks forbid changing such a value.
+        """
         kind = type(value)
         return issubclass(kind, UNIQUE) or (id(value) in self.shared and is_mutable(kind))
 

@@ -70,7 +70,10 @@ class Path(NamedTuple):
 
 
 def placements(wanted: int, first: int, known: int) -> Iterator[tuple[int, ...]]:
-    """Yield each way to number `wanted` distinct names, each in `range(first, known)` or new."""
+    """Yield each way to give indices to `wanted` distinct node names.
+
+    A name either reuses an index in `range(first, known)`, or gets a new one from `known` up.
+    """
     for chosen in product(range(first, known + 1), repeat=wanted):
         new = count(known)
         numbers = tuple(next(new) if k == known else k for k in chosen)
@@ -228,10 +231,10 @@ class Induction:
 
 
 class Case:
-    """One event on one form of a node.
+    """The proof obligation for one event, applied to one form of a node's state.
 
-    Each input lies in `paths`, which have been run, or in `regions`, which the facts rule out so
-    far.
+    Each input is covered by one of `paths`, the code paths that have been run, or by one of
+    `regions`, the conditions that the facts rule out so far.
     """
 
     def __init__(self, proof: Induction, form: Form, layout: Layout, event: Event, names: int):
@@ -501,7 +504,7 @@ class CaseExecution:
         ranks[case.me] = after
 
         def is_below(hop: str) -> str:
-            """Return a formula: `hop` ranks below the node. In a tie, the earlier rank is lower."""
+            """Return a formula: `hop` ranks below the node, or ties but reached that rank first."""
             if (k := self.names.index(hop)) == case.me:
                 return "false"
             may_tie = "true" if hop in kept else lower(after, before, True)

@@ -338,11 +338,10 @@ class Protocol:
             self.roles = [r for r in (min, max) if all(r(self.ring) in names for names in known)]
 
     def rank_roots(self, most_peers: int) -> None:
-        """Rank the destinations (`roots`) like any other node, instead of below all others.
+        """Rank the destinations (`roots`) by their state like other nodes, instead of below all.
 
-        This suits a destination that judges route offers as other nodes do. It accepts none, since
-        none beats its own route. To show that, all facts may now bound the destination's rank from
-        above.
+        This suits a destination that compares offered routes with its own, which always wins. To
+        prove that, any invariant may now put an upper bound on the destination's rank.
         """
         if not self.spellings.literals:  # a literal name might equal the lowest or highest name
             self.roles += [role for role in self.roots if role not in self.roles]

@@ -278,9 +278,10 @@ class Samples:
                 yield from ((u, "opened", (v, None)), (v, "link_up", (u,)))
 
     def roots(self) -> list[Any]:
-        """Return which of `min` and `max` pick a destination's name from a graph.
+        """Return `min` if the lowest-named node is a destination, and `max` if the highest is.
 
-        A destination starts unlike all other nodes, and was never seen with a next hop.
+        The result is a list. A destination starts unlike all other nodes, and was never seen with a
+        next hop.
         """
         protocol = self.protocol
         routed = {role for view, *_ in self.pairs[False] if view.hops for role in view.roles}
@@ -323,7 +324,7 @@ class Samples:
         return tuple((sign, path) for path in sorted(self.kinds) for sign in (1, -1))
 
     def labels(self) -> set[str]:
-        """Return the features that measure no route, such as a node's name or its next hop."""
+        """Return the features that cannot be part of a rank, such as a node's name or next hop."""
         labels = {path for path, kind in self.kinds.items() if issubclass(kind, str)}
         for hop, node, is_strict in self.pairs[False][: self.undisturbed]:
             if is_strict:  # a name shared along a route, such as an elected root's, may be a rank

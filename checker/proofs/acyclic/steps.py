@@ -178,7 +178,7 @@ def drop_record(_: object, record: LogRecord) -> None:
 
 
 def without_harmless(complaint: object) -> str:
-    """Return a message of the guards without the advice that would itself prevent a proof."""
+    """Return a guard's message without its advice to use `harmless`, which prevents a proof."""
     return HARMLESS_ADVICE.sub("", str(complaint))
 
 

@@ -227,7 +227,7 @@ class Int(Symbolic):
 
 
 def is_integer(x: object) -> bool:
-    """A subclass of int may have operators of its own."""
+    """Return whether `x` is an `Int`, int or bool. Other subclasses may override operators."""
     return type(x) is Int or type(x) is int or type(x) is bool
 
 
@@ -366,7 +366,7 @@ def is_text(value: object) -> bool:
 
 
 def compared(text: Any) -> str:
-    """Return the string to use for `==` and `hash`. Two are equal exactly if the real texts are."""
+    """Return a key for `==` and `hash`. Two keys are equal exactly if the real texts are."""
     found = spelling(text)
     run = RUN.value
     if found not in run.places:
@@ -398,7 +398,10 @@ def as_text(text: str) -> Any:
 
 
 def begins(head: str, prefix: Any) -> bool:
-    """Return whether `head`, with a name after it, starts with `prefix`."""
+    """Return whether a text that consists of `head` and then a node name starts with `prefix`.
+
+    Stop the proof if the answer depends on the name's spelling.
+    """
     if type(prefix) is not str or (prefix != head and prefix.startswith(head)):
         refuse(SPELLING)
     return head.startswith(prefix)

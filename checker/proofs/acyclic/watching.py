@@ -127,7 +127,7 @@ def is_plain_data(value: Any) -> bool:
 
 
 def inspect_data(operands: list[Any]) -> None:
-    """Stop the proof if operands bound for C code hold a new literal name or a subclass of set."""
+    """Stop the proof if operands for C code contain an unknown node name or a subclass of set."""
     queue = [*operands]
     seen = set()
     for value in queue:  # the loop appends to `queue`
@@ -154,7 +154,7 @@ def inspect_data(operands: list[Any]) -> None:
 
 
 def compared_parts(value: object) -> list[Any]:
-    """Return the parts that an object's `==` or hash may read untraced, as a dataclass's do."""
+    """Return the parts of `value` that its `==` or hash may read unseen by the trace function."""
     kind: Any = type(value)
     parts = []
     if is_a(kind.__hash__, FunctionType):  # it may be a key

@@ -44,15 +44,19 @@ class Responses:
         return [prop.failure() for prop in self.properties if prop.waits_since(position)]
 
     def may_end(self, position: int) -> bool:
-        """Note that the run is long enough, and return whether its triggers are answered too."""
+        """Return whether the run may end, as no old trigger awaits its response.
+
+        Call it once the run is otherwise long enough. The first call sets `first_end`.
+        """
         self.first_end = self.first_end or position
         return not self.awaits_response(position)
 
     def awaits_response(self, position: int) -> bool:
         """Return whether an old trigger still awaits its response.
 
-        Triggers may keep coming, so a trigger counts only if it came before `first_end`, or in the
-        first half of the calm phase. The second rule serves runs that a bound ends early.
+        New triggers may keep coming, so they must not prolong the run. A trigger is old if it came
+        before `first_end`, or before the middle of the calm phase. The latter matters if a limit
+        stops the run before `first_end` is set.
         """
         middle = (self.calm_from + position) // 2
         return bool(self.properties and self.unanswered(max(self.first_end, middle)))

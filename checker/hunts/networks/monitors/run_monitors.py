@@ -46,7 +46,8 @@ class RunMonitors:
         self.needs_rest = bool(self.at_rest or self.termination)
         frequent = [*watched, *(side for prop in leads_to for side in prop.sides)]
         frequent += self.lasting if layout.clock else ()
-        self.fields = None  # a comparison of fields pays only if it can spare a costly call
+        # Watching which fields change pays only if that can spare a costly call of a property.
+        self.fields = None
         if any(prop.is_costly or prop.is_guarded for prop in frequent):
             self.fields = FieldWatch(prop.analysis for prop in frequent)
 
@@ -88,11 +89,11 @@ class RunMonitors:
         self.judgement.judged.update(self.responses.properties, self.termination)
 
     def note_settled(self) -> None:
-        """Count the liveness properties as judged, although timers go on."""
+        """Count `eventually_always` and `leads_to` as judged, in a run whose timers never stop."""
         self.judgement.judged.update(self.lasting, self.responses.properties)
 
     def endless_failures(self, position: int) -> list[Failure]:
-        """Return what a fair cycle from this position violates, besides `eventually_always`."""
+        """Return the `leads_to` and termination failures of a run that loops from `position`."""
         return [
             *self.responses.unanswered(position),
             *(prop.failure() for prop in self.termination),

@@ -87,7 +87,7 @@ class StepProperty(RunProperty):
     def __init__(self, layout: SparseLayout, name: str, function: StepFunction) -> None:
         super().__init__(name, PropertyKind.EVERY_STEP)
         self.layout = layout
-        self.function = copy(function)  # its analysis serves graphs of every size
+        self.function = copy(function)  # a copy, since graphs of all sizes share the original
         self.function.compiler = layout
         self.call_for = cache(self.make_call)
         self.borrower = Borrower(layout.objects, function.reads, not layout.trusts_properties)

@@ -39,7 +39,7 @@ def queue_of(key: Key, slot: Any, state: SparseState) -> Any:
 
 
 def is_in_line(key: Key, window: TimeWindow) -> bool:
-    """Return whether an item has to wait for those ahead of it."""
+    """Return whether a queued event must wait for the earlier events of its queue."""
     if not window.ordinal:
         return False
     is_unordered = key[0] == "learn" or (key[0] == "deliver" and key[2])
@@ -127,9 +127,7 @@ class Agenda:
             self.dormant.append(event)
 
     def wake(self) -> None:
-        """Reschedule the `dormant` events now. Any step may enable work that a receiver
-        deferred.
-        """
+        """Retry the disabled (`dormant`) events now, since any step may have enabled them."""
         for event in self.dormant:
             self.unbounded[event[3]] = event[-1]
             heappush(self.heap, (self.layout.now, *event[1:]))
@@ -143,7 +141,7 @@ class Agenda:
             self.add(key, self.unbounded[key])
 
     def release(self, nodes: Iterable[Any]) -> None:
-        """Try the held events of these nodes again, before any time passes."""
+        """Retry these nodes' events that were due but disabled, before any time passes."""
         for node in nodes:
             for event in self.held.pop(node, ()):
                 heappush(self.heap, (self.layout.now, *event[1:]))

@@ -105,7 +105,7 @@ class BurstMaker:
         # Sometimes alternate all inputs, since a table of distinct messages fills only then.
         repeated = rng.sample(inputs, rng.choice((1, 1, 1, len(inputs))))
         others = [kind for kind in self.inputs if kind not in repeated]
-        obstacles = self.breaks or others  # nothing tells which function takes a peer away
+        obstacles = self.breaks or others  # without a known break, any other input may act as one
         if pattern is Pattern.AWAY and obstacles:
             self.insist(rng.choice(obstacles))
             if rng.random() < 0.7:  # both ends notice
@@ -119,7 +119,10 @@ class BurstMaker:
             any(map(self.insist, rng.sample(others, len(others))))
 
     def enable(self, kind: Kind, others: Sequence[Kind]) -> bool:
-        """Retry the move `kind` after each of `others`, which may undo it as `unsubscribe` does."""
+        """Try to re-enable the move `kind` by one of `others`, and return whether it was then made.
+
+        For example, `subscribe` is possible again after `unsubscribe`.
+        """
         shuffled = self.rng.sample(others, len(others))
         return any(self.insist(other) and self.insist(kind) for other in shuffled)
 
@@ -204,7 +207,9 @@ class BurstMaker:
         if not self.is_focused:
             return keys
         if kind in self.favourites:
-            favourite = self.favourites[kind]  # or one like it, so that a crowd comes to one broker
+            # Prefer the first move of this kind, then moves with similar nodes, so that many
+            # subscribers come to one broker.
+            favourite = self.favourites[kind]
             others = (key for key in keys if key != favourite)
             return [favourite, *sorted(others, key=lambda key: len({*key[1]} - {*favourite[1]}))]
         usual = self.driver.proposer.functions.usual(name) if action == "call" else ()

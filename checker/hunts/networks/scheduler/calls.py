@@ -54,10 +54,10 @@ class FunctionMoves:
         return None
 
     def candidates(self, name: str) -> Iterator[list[Key]]:
-        """Yield lists of a function's moves, the preferred list first.
+        """Yield lists of the possible calls of the function `name`, the preferred list first.
 
-        The *usual* moves differ from the first listed move only in their nodes. A function in
-        `plain` gets only usual moves while an earlier function is still in `plain`.
+        A function in `plain` prefers its *usual* calls, which differ from its first listed call
+        only in their nodes. Only the first function in `plain` may fall back on other calls.
         """
         keys = self.by_name[name]
         if name in self.plain:

@@ -105,7 +105,7 @@ class Driver(ABC):
         self.had_long_pause = False
         self.pause_was_truncated = False  # whether `--steps` has cut a long pause short
         self.pause_steps = step_allowance(len(self.names))  # the steps left for long pauses
-        if self.limits.is_stated:  # the moves and the end need most of it
+        if self.limits.is_stated:  # leave most of `--steps` for the moves and the run's end
             self.pause_steps = max_steps // (2 + RECOVERY_FACTOR)
 
     def disturb(self) -> None:
@@ -150,7 +150,9 @@ class Driver(ABC):
         self.stop_faults()
         self.end_fairly()
         running = self.running
-        if running.judgement.failures or running.last_cut_off >= 0:  # these explain a timeout
+        # A failure or a step that the constraint cut off explains why rest never came, so do not
+        # also report the wait as timed out.
+        if running.judgement.failures or running.last_cut_off >= 0:
             self.rest_timed_out = False
         self.rest_timed_out = self.rest_timed_out and not self.has_finished_work()
 
@@ -207,7 +209,7 @@ class Driver(ABC):
         return {group: int(unlimited if n == ALL else n) for group, n in budgets.items()}
 
     def draw_length(self, turns: int) -> int:
-        """Return how many of its turns the run takes."""
+        """Return how many moves the run attempts, given that its budgets allow `turns`."""
         rng = self.rng
         most = min(turns, self.max_steps)
         if self.has_rest_move and rng.random() >= self.walk_share / 2:
@@ -221,7 +223,9 @@ class Driver(ABC):
         return rng.randint(fewest, rng.choice((min(3, most), most)))
 
     def make_due_move(self, turns_left: int) -> bool:
-        """Perhaps make a listed move, a restart or a heal. No budget pays for those."""
+        """Perhaps make a move that uses no budget: one that the model lists, a restart or a
+        heal.
+        """
         due = self.running.due_moves()
         if not due or self.rng.random() >= max(DUE_SHARE, len(due) / (len(due) + turns_left)):
             return False
@@ -289,8 +293,8 @@ class Driver(ABC):
 
     def planned_pause(self, rest_share: float) -> None:
         rng = self.rng
-        # Whatever its plan, a run makes some moves when idle (pace 0), and some almost at once
-        # (30).
+        # Whatever the plan, some moves wait for an idle network (pace 0), and some come almost at
+        # once (pace 30).
         pace = self.plan.pace if rng.random() < 0.7 else rng.choice((0, 30))
         if not self.has_rest_move:
             self.advance(pace)
@@ -314,7 +318,7 @@ class Driver(ABC):
         return bool(self.running.due_moves())
 
     def draw_walk(self) -> int:
-        """Return the length of a walk. Most races are a few steps wide."""
+        """Draw a walk's number of steps. Most races span only a few steps."""
         rng = self.rng
         kind = rng.random()
         if kind < 0.7:
@@ -335,7 +339,8 @@ class Driver(ABC):
         end = min(start + self.pause_steps, self.max_steps)
         outlasts_changes = rng.random() < FULL_PAUSE_SHARE / len(self.names)
         forms = None
-        compared = 0  # comparing the nodes costs more than a period, so it gets rarer
+        # The period at which the nodes were last compared. Comparing is costly, so the gaps double.
+        compared = 0
         for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
             if is_round and number > 2 * compared and not outlasts_changes:
                 former = forms
@@ -350,9 +355,7 @@ class Driver(ABC):
         return False
 
     def count_pause(self, start: int, end: int) -> None:
-        """Account for the steps of a long pause, which began at step `start` and had until
-        `end`.
-        """
+        """Charge a long pause to `pause_steps`. It began at step `start`, with the limit `end`."""
         running = self.running
         taken = len(running.steps) - start
         self.pause_steps -= taken
@@ -416,8 +419,7 @@ class Driver(ABC):
     def periods(self, end: int) -> Iterator[bool]:
         """Let timer periods pass, while timers run and the run has fewer than `end` steps.
 
-        After each period, yield whether every timer has had a chance to fire since the last true
-        was yielded.
+        After each period, yield whether it completes a round, in which every timer could fire.
         """
 
     @abstractmethod

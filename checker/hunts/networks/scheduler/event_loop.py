@@ -134,7 +134,8 @@ class EventLoop:
         _, _, serial, (action, ends, _), _, window = event
         if any(key[:2] == (action, ends[::-1]) for key in self.agenda.unbounded):
             return None
-        if serial in self.late_notices:  # a timer that backs off would keep ahead of any delay
+        # Postpone only once: a peer timer that backs off could justify delays forever.
+        if serial in self.late_notices:
             return None
         peer = ends[PEER_INDEX[action]]
         self.late_notices.add(serial)
@@ -167,7 +168,10 @@ class EventLoop:
         return is_ready and self.running.attempt(("lose", channel, ""), (position,))
 
     def rest(self) -> None:
-        """Check `when_quiescent`, after waiting until all deferred messages have counted down."""
+        """Advance the clock to the last deadline of any deferred message, then check quiescence.
+
+        This is where the `when_quiescent` properties are called.
+        """
         running = self.running
         # A delivery that was tried and deferred has moved the clock, but has left no step.
         if (time := self.agenda.end_of_held()) > (running.steps[-1].time if running.steps else 0):

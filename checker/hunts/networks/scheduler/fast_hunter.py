@@ -45,8 +45,8 @@ class FastHunter:
         self.patience: ShrinkLimits | None = None
 
     def like(self, run: FastRun) -> FastHunter:
-        """Return a hunter with the rounds, bounds and launcher of `run`, so that its steps
-        replay.
+        """Return a hunter that has the settings of `run`, so that it can replay that run's
+        steps.
         """
         hunter = self.for_rounds(run.rounds)
         hunter.hunt = self.hunt.widened(run.burst_bounds)
@@ -93,7 +93,9 @@ class FastHunter:
         drive: Callable[[RunningNetwork], FastRun],
         start_choices: tuple[int, ...] = (),
     ) -> FastRun:
-        with suppress(NeedsGuards):  # no retry with guards, under which recorded choices differ
+        # Do not retry with handlers guarded against side effects: the recorded choices would not
+        # fit such a run.
+        with suppress(NeedsGuards):
             if (running := self.try_start(graph, rng, start_choices)) is not None:
                 return drive(running)
         return FastRun(graph, ())

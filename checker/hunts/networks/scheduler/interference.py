@@ -68,7 +68,7 @@ class Interference:
             return attempt(faults.pop())
         if self.kinds is not None and self.is_trapped(self.kinds, kind()):
             is_taken = attempt(self.traps[-1])
-            if is_taken:  # otherwise the channel may be a reliable one
+            if is_taken:  # a failed trap stays set, since this channel may just be reliable
                 self.traps.pop()
             return is_taken
         if self.noise and self.rng.random() < self.noise_rate:
@@ -80,5 +80,5 @@ class Interference:
         if not self.traps:
             return False
         rarity = 1 - (kinds[kind] - 1) / max(kinds.values())
-        # Cubing also spares the second most frequent kind, such as hellos beside updates.
+        # Cubing keeps the chance low even for the second most frequent kind of message.
         return self.rng.random() < TRAP_CHANCE * rarity**3

@@ -52,7 +52,8 @@ class LongBurstMaker(BurstMaker):
             return
         for _ in counts:
             check_interrupt()
-            if is_away and self.running.state[BUDGET].at_most == 1:  # the return needs that move
+            # Save the budget's last move for the peer's return.
+            if is_away and self.running.state[BUDGET].at_most == 1:
                 return
             delays = recipe.delays_first and not self.repeats
             if not self.play(recipe.repeated[0], recipe.is_hurried or delays):
@@ -92,7 +93,7 @@ class LongBurstMaker(BurstMaker):
         for waits in range(self.repeats):
             position = len(running.steps)
             if not lapses.current and not running.monitors.responses.awaits_response(position):
-                if waits:  # the time for the backlog must not count as a lapse
+                if waits:  # clearing the backlog must not count as time in violation
                     lapses.restart(running.layout.now, position)
                 return
             is_over = running.has_ended or position >= end
@@ -193,7 +194,9 @@ class LongBurstMaker(BurstMaker):
                 pass
 
     def places(self, kinds: Iterable[Kind]) -> list[Key]:
-        """Return the moves of these kinds. Each kind comes once before any comes again."""
+        """Return moves of these kinds, interleaved: the first of each kind, then the second,
+        etc.
+        """
         ranked: dict[Key, int] = {}
         for kind in kinds:
             keys = [key for _ in range(PROPOSALS) for key in self.candidates(kind)]

@@ -62,7 +62,8 @@ class Drawn(Punctual):
         self.is_drawing = True
         self.lateness = 0.0  # for how many timer periods work without a time limit may wait
         self.puts_off_notices = False
-        # Independent draws cancel out, so with drift each node stays at one end of its ranges.
+        # With drift, each node's timers always take their shortest or always their longest
+        # duration. Independent draws would average out.
         self.has_drift = False
         self.is_slow = defaultdict[str, bool](lambda: rng.random() < 0.5)  # by node
         self.drifting: set[Range] = set()  # the ranges of the timers that have drifted
@@ -100,9 +101,10 @@ class Drawn(Punctual):
         return earliest, self.rng.random(), ()
 
     def drifts(self, timer: TimeWindow) -> bool:
-        """Return whether the timer stays at one end of its range, and if so record the range.
+        """Return whether the timer drifts: always takes its shortest, or its longest, duration.
 
-        After the last move, a wide range is random again, since it may have to break a tie.
+        If so, record its range in `drifting`. After the last move, a timer with a wide range is
+        random again, since the protocol may need that jitter to break a tie.
         """
         bounds = timer.duration - (timer.latest - timer.earliest), timer.duration
         if not bounds[0] or (self.is_calm and not is_narrow(bounds)):  # at 0, time would stop
@@ -162,7 +164,7 @@ def rounded(time: float, scale: int) -> int:
 def rounding_unit(scale: int) -> int:
     """Return the unit that rounds times near `scale` to two significant digits.
 
-    More digits would lengthen traces, which spell out a delay in one wait per unit of each digit.
+    More digits would lengthen traces: a delay of 23 units takes 2 + 3 wait steps.
     """
     unit: int = 10 ** max(0, len(str(scale)) - 2)
     return max(unit, MARGIN) if scale > MARGIN else unit

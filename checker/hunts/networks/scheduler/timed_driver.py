@@ -114,7 +114,9 @@ class TimedDriver(Driver):
         )
 
     def draw_turns(self) -> Turns:
-        """Also draw how late a failed link may be noticed, and whether clocks drift."""
+        """Return each budget's number of moves. Also draw clock drift and late failure
+        detection.
+        """
         turns = super().draw_turns()
         rng = self.rng
         if rng.random() < aged_share(len(self.names)) / 2:
@@ -189,7 +191,11 @@ class TimedDriver(Driver):
         return len(running.steps) < last
 
     def maybe_pause_long(self, moves: int) -> None:
-        """Perhaps make a long pause. If nodes read clocks, try any length: no timer shows it."""
+        """Perhaps make a long pause before the next move.
+
+        Nodes that read clocks may await a deadline without a timer, so they get pauses of any
+        length.
+        """
         super().maybe_pause_long(moves)
         running = self.running
         rng = self.rng
@@ -236,9 +242,9 @@ class TimedDriver(Driver):
         super().pause(moves, rest_share)
 
     def await_expiry(self) -> None:
-        """Wait for `time_limit`, and record in `waits` whether the steps sufficed.
+        """Let the model's `time_limit` pass, and record in `waits` whether the steps sufficed.
 
-        The default limit gets fewer steps, and always counts as reached.
+        If the user has set no limit, the wait gets fewer steps, and always counts as complete.
         """
         if self.timeline.has_stated_limit():
             steps = self.max_steps // 2 if self.limits.is_stated else self.max_steps

@@ -165,7 +165,7 @@ class TimedEnding:
         rounds = SPAN_ROUNDS + self.rounds - USUAL_ROUNDS
         if not self.clock.longest or time < rounds * self.round_time():
             return False
-        # A timer has to notice the expiry.
+        # Allow one more round after a deadline on a node's clock, so that a timer can notice it.
         return time >= self.timeline.unseen_wait() + self.round_time()
 
     def owes_time(self) -> bool:
@@ -175,7 +175,10 @@ class TimedEnding:
         return self.layout.now - self.lapses.good_time < self.timeline.unseen_wait()
 
     def suspects(self, haste: int = 1) -> list[Failure]:
-        """Return the properties that would be overdue after `haste` times their present wait."""
+        """Return a suspected failure for each property that has been unmet for too long.
+
+        Each wait is first multiplied by `haste`, so a value above 1 looks ahead.
+        """
         lapses = self.lapses
         found = []
         time = lapses.good_time - lapses.calm_time

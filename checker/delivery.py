@@ -167,9 +167,9 @@ class Script(ABC):
     def shared_patience(self, position: int, has_timers: bool) -> float:
         """Return how many protocol steps to wait for quiescence, in a run of a `ModelWorkload`.
 
-        The bound lets each broker hear of each subscriber. It grows with `position`, since a
-        protocol may have a backlog from every earlier step of the script. A run that has already
-        given up a wait gets no time for that backlog, or its cost would be quadratic in its length.
+        The limit leaves time for each subscription to reach each broker. It grows with `position`,
+        since a protocol may have a backlog from every earlier step of the script. It does not grow
+        once a wait has timed out, or such a run would take quadratic time.
         """
         brokers, subscribers = len(self.first_parents), len(self.first_brokers)
         backlog = 0 if self.is_restless else max(position, 0)

@@ -91,9 +91,11 @@ class Refinement:
         return replace(result, properties={**result.properties, **known})
 
     def with_real_rest(self, result: Result, model: Model, max_states: int | None) -> Result:
-        """Withdraw each `holds` about quiescent states if the path to such a state is impossible.
+        """Return the result, with `holds` withdrawn if quiescence may be an artefact of widening.
 
-        Otherwise widening could hide that no real execution becomes quiescent.
+        This concerns properties of quiescent states, which hold vacuously if no real execution
+        becomes quiescent. So one path to a quiescent state is searched for, and tested with the
+        exact durations.
         """
         at_rest = (prop.name for prop in model.properties if prop.kind is PropertyKind.QUIESCENT)
         names = [name for name in at_rest if isinstance(result[name].verdict, Holds)]
@@ -142,7 +144,11 @@ class Refinement:
 
     @contextmanager
     def retrying_exactly(self) -> Iterator[None]:
-        """Restart on exact ticks if a property or move raises: the state may be impossible."""
+        """Restart the search without widening if a property or move raises inside this block.
+
+        The exception may come from a state that only widening makes reachable. It propagates if
+        exact durations would take too many ticks.
+        """
         try:
             yield
         except Exception as error:
@@ -182,7 +188,8 @@ class Refinement:
     def scale_without_paths(self, findings: Sequence[RecordedPath], model: Model) -> Scale | None:
         """Return a finer scale if a running search has found an impossible path."""
         for finding in findings:
-            # The scale decides the number of states, which must not depend on the machine's speed.
+            # Skip provisional paths. They would make the scale, and so the number of states, depend
+            # on the machine's speed.
             if finding.is_provisional:
                 continue
             if finding.name in self.settled or (moved := finding.moved_to(model)) is None:

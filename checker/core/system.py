@@ -167,7 +167,9 @@ class System(ABC):
         return 0
 
     def racing_settings(self) -> Mapping[str, object]:
-        """Return parameter values that would allow races, if races are off only by default."""
+        """Return parameter values that let moves overlap, if only a default setting forbids
+        that.
+        """
         return {}
 
     def stored_name(self, name: str) -> str:

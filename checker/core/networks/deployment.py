@@ -81,7 +81,7 @@ class NetworkDeployment(Deployment):
         losses = system.network.losses
         if not isinstance(losses, Mapping):
             return system.assuming(losses=count) if count > losses else system
-        # A run does not count its losses by link, so each lossy one may have had them all.
+        # A run counts only its total losses, so allow that many on each link that may lose any.
         raised = {key: limit and max(limit, count) for key, limit in losses.items()}
         return system if raised == losses else system.assuming(losses=raised)
 

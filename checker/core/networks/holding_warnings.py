@@ -103,9 +103,10 @@ def deferred_timer_warning(node: str, peer: str) -> CodedWarning:
 
 
 def reconnect_warning(net: Network) -> CodedWarning:
-    """Return the warning that overlapping reconnects were not explored.
+    """Return the warning that the search let no link reconnect before both ends saw it go down.
 
-    It suggests transport="tcp" only if the network's other options allow that.
+    It suggests transport="tcp", which explores such reconnects, only if the network's other options
+    allow that.
     """
     gap = "overlapping reconnects were not explored"
     acceptance = 'an explicit transport="link" accepts that there are none, as on a radio'

@@ -82,7 +82,8 @@ def idle_properties(
         # Also skip if the runtime keeps globals in the state, since a property may then read those.
         if absent or not runtime.outside_state(funcs):
             continue
-        # If nodes can change their class, a parameter's annotation already tests the state.
+        # A property applies only to nodes of its parameters' annotated classes. If nodes can change
+        # their class, the property thus depends on the state without reading it.
         tests_class = bool(selectors and compiler.changing_nodes)
         if is_goal:
             if not tests_class and constant_result(compiler, funcs[0]) is not None:
@@ -118,7 +119,7 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
     uses: list[object] = []
 
     def trip(*arguments: object) -> NoReturn:
-        uses.append(arguments)  # the property may catch the exception
+        uses.append(arguments)  # record the use, since the property may catch the exception
         raise LookupError
 
     def read_net(_: object, name: str) -> dict[str, object]:
@@ -132,7 +133,7 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
         for name in required_parameters(func)
     }
     with suppress(Exception):
-        # Block side effects, but don't report them: tripwires may cause what no real state does.
+        # Block side effects, but don't report them: they may occur only with dummy arguments.
         with contained(compiler.net.harmless), started_frames() as frames:
             result = callable_by_name(func)(**arguments)
         codes = {frame.f_code for frame in frames if origin_of(frame.f_globals).is_checked}

@@ -69,7 +69,10 @@ def visible_nodes(compiler: NetworkCompiler, func: PropertyFunction) -> set[str]
 
 
 def attribute_reads(calls: Sequence[Record], nodes: Sequence[Any]) -> dict[tuple[int, str], None]:
-    """Run `calls` again, and return (`id`, attribute) for each read on the classes of `nodes`."""
+    """Run `calls` again, and return (object's `id`, attribute name) for each attribute read.
+
+    Only instances of the user's classes among `nodes` are watched.
+    """
     reads: dict[tuple[int, str], None] = {}
 
     def note(node: object, name: str) -> Any:

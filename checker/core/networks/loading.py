@@ -141,8 +141,8 @@ def load_factory(target: Any, params: Mapping[str, object], recorded: str = "") 
         project, file, requested = locate(target)
         module = project.import_model()
         for key, value in params.items():
-            # The model has imported the hidden modules afresh, so it has other classes than
-            # `value`.
+            # Modules in `project.hidden` were imported afresh for the model, so `value` is an
+            # instance of an older copy of its class.
             if top_level(type(value).__module__) in project.hidden:
                 raise UsageError(
                     f"the class of parameter {key} may be out of date: its file has changed;"

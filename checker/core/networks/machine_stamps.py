@@ -61,7 +61,8 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     guards = classes.guards
     is_harmless = guards.shared.is_harmless
     makers = makers_of(network.nodes)
-    # A bare `Walk` holds no data, and may stand for millions of moves.
+    # Drop moves listed without arguments, such as `Walk`. They hold no data, and may expand to
+    # millions of moves.
     network = replace(network, may=[move for move in network.may if not is_bare(move)])
     kinds = [*dict.fromkeys(blueprint.kind for blueprint in network.blueprints())]
     scan = Scan(is_harmless, lazy_beyond=kinds)
@@ -74,8 +75,8 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
         flow.follow(maker)
     reader = StampReader(flow, scan.visited, is_harmless)
     functions, _ = parse_functions(node_code(code, kinds, guards.executed))
-    # Default factories and `__post_init__` may stamp a message that no node ever creates. So they
-    # don't count as nodes reading the clock.
+    # Leave out default factories and `__post_init__`. They may stamp a message that no node ever
+    # creates, so they don't show that a node reads the clock.
     stampers = [f for f in functions if STAMPER.search(f.code.co_qualname)]
     stamps = reader.sources_read([f for f in functions if f not in stampers])
     is_read |= reader.reads_clock
@@ -121,8 +122,8 @@ class StampFlow(ImportFlow):
         self.classes = {each.__name__: each for each in scan.visited.values() if is_a(each, type)}
         self.lines = {(id(maker.namespace), maker.line) for maker in makers}
         self.passed: dict[Source, None] = {}
-        # Collect the makers' constants, including folded ones like `24 * 3600`. `evaluate` adds
-        # more.
+        # Collect the constants in the makers' code, including precomputed ones like `24 * 3600`.
+        # `evaluate` adds more.
         codes = (code for maker in makers for code in nested_code(maker.code))
         self.constants = {constant for code in codes for constant in code.co_consts}
 

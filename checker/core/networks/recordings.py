@@ -62,9 +62,10 @@ def load_network_recording(
 
 
 def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:
-    """Return the system with what the search that wrote a trace had learned about it.
+    """Return the system, set up to build the same model as the search that wrote a trace.
 
-    `inputs` comes from the trace's header. Step indices and states depend on these facts.
+    The trace's header, `inputs`, has the facts that this search learned about the user's code. Step
+    indices and states depend on them.
     """
     from roamcheck.checker.support.storage.branch_limits import read_settings
 
@@ -96,12 +97,12 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
 def with_needed_exclusions(
     system: NetworkSystem, places: tuple[str, ...], recording: Recording
 ) -> NetworkSystem:
-    """Return the system with the exceptions at `places` excluded, if the trace needs that.
+    """Return the system without the steps that raise at `places`, if the trace needs that.
 
-    `places` are the source locations of exceptions whose steps the recording search pruned. That
-    can matter, since an exception in `start` or across a synchronous link hides the step's other
-    outcomes. The exclusion is kept only if the trace replays with it, and differently than without
-    it.
+    `places` are source locations. The search that wrote the trace pruned the steps that raise
+    there. A replay may have to do the same, since an exception in `start` or across a synchronous
+    link hides the step's other outcomes. The steps are pruned only if the trace then replays, and
+    differently than without pruning.
     """
 
     def replayed_text(variant: NetworkSystem) -> str | None:

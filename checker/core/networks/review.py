@@ -63,8 +63,8 @@ class NetworkReview(Review):
         if not self.system.has_drawn_graph:
             yield from NetworkHooks.of(self.system.network).graph_caveats()
         yield from self.guards.warnings()
-        # Treat the default properties as no selection: a search of all small graphs always names
-        # them.
+        # Selecting exactly the default properties counts as selecting none, because a search of all
+        # small graphs always selects them by name.
         selected = set(self.system.selected) - {NO_EXCEPTION}
         if not self.system.selected or selected == set(default_properties(self.system.network)):
             yield from unrequested_failures(self.system.network, self.guards.texts)

@@ -38,8 +38,8 @@ from .buildable import BuildableNetwork
 
 # The second search keeps every edge, so it must not grow with a check of millions of states.
 MAX_STATES = 200_000
-# The limit if no timer fires, since few such models have a cycle, or if the main search is
-# incomplete.
+# The second search's smaller state limit. It applies if no timer fires, since few such models have
+# a cycle, or if the main search is incomplete.
 GLANCED_STATES = 5_000
 UNSEEN, ON_PATH, DONE = range(3)  # a state's status in the depth-first search
 
@@ -98,7 +98,7 @@ def surely_rests(result: Result, search: MemoizedSearch) -> bool:
     if not has_all or system.network.latency is not None or stats.interrupted or result.failure:
         return False
     if not system.runtime.has_cheap_states or not open_to_doubt(result, system):
-        return False  # there is no second search to save
+        return False  # the second search will not run anyway
     # With more states than this, the second search is cheaper than `is_acyclic`.
     most = MAX_STATES if stats.transitions_by_action.get("timeout") else 2 * GLANCED_STATES
     return stats.states <= most and is_acyclic(search)

@@ -48,9 +48,9 @@ def dial_phrases(step: TraceStep, node: str) -> Iterator[str]:
 
 
 def request_changes(step: TraceStep, slot: str, old: Any, new: Any) -> Iterator[SlotChange]:
-    """Yield the changes of a queue of link requests, shown as `Close` and `Open`.
+    """Yield the requests to open or close a link that a step adds to a queue or removes from it.
 
-    Each change has the raw text for JSON and this wording for display.
+    Each change has the raw text for JSON, and a readable text for display.
     """
     node = slot.removeprefix("links of ")
 

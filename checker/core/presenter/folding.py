@@ -38,9 +38,10 @@ WORD = re.compile(r"(?<!…)\b[^\W\d]+\b(?!…)|[+−]|→ \(?[01]\b")
 
 
 def thinned(items: Iterable[str], kept: int, gap: str) -> list[str]:
-    """Shorten `items`: replace the middle of each run that differs only in numbers with `gap`.
+    """Shorten a list of texts by replacing long runs of repetitive items with `gap`.
 
-    Items between such runs stay. If the result is still long, only `kept` items at each end stay.
+    An item is repetitive if two earlier items differ from it at most in their numbers. Each run
+    keeps its last item. If the result is still long, only `kept` items at each end stay.
     """
     seen: Counter[str] = Counter()
 
@@ -141,7 +142,7 @@ class Folding:
         return (self.is_repetitive or bool(self.drafted)) and not fits(self.draft)
 
     def text(self, position: int) -> Sequence[str]:
-        """Return all lines of a step, also if only its headline was drafted."""
+        """Return all lines of a step, computing them now if only its first line is known."""
         step = self.steps[position]
         if step.count and step.number in self.drafted:
             self.drafted.remove(step.number)
@@ -161,7 +162,7 @@ class Folding:
                 if used < until and k not in shown:
                     shown[k] = has_changes
                     used += rows(clipped(self.text(k) if has_changes else self.texts[k][:1]))
-                    # The line of a fold may appear or go.
+                    # Each fold takes a line, and showing this step may split a fold or remove one.
                     used += 1 - (k - 1 in shown) - (k + 1 in shown)
 
         every = [*self.texts]
@@ -173,7 +174,8 @@ class Folding:
         take([every[-1], *every[: len(every) - len(cycle)][-1:], *cycle[:1]], float("inf"))
         take((k for k in every if self.steps[k].number in needed), float("inf"))
         take(cycle, 0.7 * room)
-        if subject:  # a full buffer may drop an event long before anybody misses it
+        # Show steps that name the event at fault: it may be dropped long before it is missed.
+        if subject:
             name = re.compile(rf"\b{re.escape(subject)}\b")
             naming = [k for k in every if any(map(name.search, self.texts[k]))]
             take([*naming[:-4:-1], *naming[:1]], 0.7 * room)

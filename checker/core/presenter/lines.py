@@ -35,7 +35,10 @@ def changing_lines(step: TraceStep, name: str) -> list[tuple[str, SourceLine]]:
 def ignoring_line(
     step: TraceStep, node: MergedSnapshot, hides_file: Callable[[str], bool]
 ) -> SourceLine | None:
-    """Return the last line that the handlers of an unchanged node ran, or None if they sent."""
+    """Return the last source line that a node ran in a step that left the node unchanged.
+
+    Return None if the node sent a message, since it then did not ignore the event.
+    """
     state = node.variants[0]
     line = None
     calls = handler_calls(step, node)

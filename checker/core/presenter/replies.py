@@ -58,7 +58,10 @@ def is_directed(step: TraceStep, message: TrackedMessage) -> bool:
 
 
 def on_newest_connection(step: TraceStep, message: TrackedMessage) -> TrackedMessage:
-    """Return `message`, which was lost before it was queued, with its newest connection's name."""
+    """Return `message` with the name of its sender's newest connection to the receiver.
+
+    This is for a message that was lost before it was queued, and so has no connection.
+    """
     pair = message.sender, message.receiver
     if (number := LinkSlots.of(step.model).newest(step.after, *pair)) is None:
         return message

@@ -36,8 +36,8 @@ from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot
 
-# This many steps, not counting clock ticks, are quickly read. Nothing is folded unless more steps
-# would be hidden. A cycle this short is shown whole, since its lack of news is the failure.
+# A trace is folded only if that hides more than this many steps, not counting clock ticks. A cycle
+# of at most this many steps is shown whole, since its lack of progress is the failure.
 FEW_STEPS = 10
 MAX_TRUTH_STEPS = 4  # a property may flip at each of many moves; keep only the last flips
 MAX_CHANGES = 6  # listed per node in a fold; a dict may gain a key in every round
@@ -102,9 +102,11 @@ def truth_steps(trace: Trace, truths: Truths) -> Iterator[int]:
 
 
 def whole_truths(prop: Property, truths: Truths) -> Iterator[bool]:
-    """Yield for each state whether the property holds for all nodes, or awaits no response.
+    """Yield for each state whether the property holds for all nodes at once.
 
-    Its truth for one node would not do: in a count to infinity, that changes with every message.
+    A `leads_to` property counts as true while no response is awaited. Judging each node separately
+    would show too many steps: while routers count to infinity, each message flips the result for
+    some node.
     """
     pairs = [*zip(prop.predicates[::2], prop.predicates[1::2], strict=False)]
     is_open = [False] * len(pairs)
@@ -119,7 +121,7 @@ def whole_truths(prop: Property, truths: Truths) -> Iterator[bool]:
 
 
 def last_truth_steps(trace: Trace) -> list[int]:
-    """Return the last steps that flip a liveness property, lest they be folded as repetitions."""
+    """Return the last steps that make a liveness property true or false, which must stay shown."""
     return sorted(truth_steps(trace, Truths(trace)))[-MAX_TRUTH_STEPS:]
 
 
@@ -150,7 +152,10 @@ def extent(run: Sequence[TraceStep]) -> str:
 
 
 def net_changes(run: Sequence[TraceStep], recurring: Sequence[Place]) -> Iterator[str]:
-    """Yield lines on each node's net change over `run`, and on its attributes in `recurring`."""
+    """Yield lines on how each node differs after the steps in `run`.
+
+    Another line names the node's attributes that change repeatedly, as listed in `recurring`.
+    """
     presenter = run[0].presenter
     for spec, old, new in zip(run[0].model.layout.slots, run[0].before, run[-1].after, strict=True):
         if not isinstance(old, NodeState) or presenter.is_hidden(spec.name):
@@ -195,7 +200,10 @@ def change_lines(step: TraceStep) -> Iterator[str]:
 
 
 def timer_switches(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the changes that say a timer starts or stops, which the deadline lines say too."""
+    """Yield a step's "timer starts" and "timer stops" changes, for the caller to leave out.
+
+    The lines on the timers' deadlines already say the same.
+    """
     before, after = (step.presenter.nodes(step.model, s) for s in (step.before, step.after))
     for name, node in before.items():
         if isinstance(node, Snapshot) and node is not after[name]:

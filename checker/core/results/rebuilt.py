@@ -117,9 +117,10 @@ def merged_nodes(state: State) -> list[bool]:
 
 
 def path_by_content(model: Model, trace: Trace) -> Execution:
-    """Find the trace in a model that merges other dict orders, and so numbers outcomes differently.
+    """Return the trace's path in `model`, matching steps by their effects instead of their labels.
 
-    Raises StopIteration if some state has no counterpart with the same attribute paths.
+    Labels are unreliable if the two builds merge different dict orders. Raises StopIteration if no
+    step of `model` has the same effect as a step of the trace.
     """
 
     def content(state: State) -> list[object]:

@@ -90,12 +90,12 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
 def relabellings(
     presenter: Presenter, model: Model, recording: Recording, is_lenient: bool
 ) -> Iterator[Recording]:
-    """Yield a relabelled recording for each path that has the recorded actions and states.
+    """Yield copies of the recording with their step labels renumbered to fit `model`.
 
     A label numbers a handler's outcomes (`way`) and an unordered channel's messages (`which`), and
-    another version of Python numbers them differently. The digests that all versions share are
-    coarse, so several steps may match until a later state tells them apart. Hence this is a
-    depth-first search.
+    another version of Python numbers them differently. So a depth-first search finds each path with
+    the recorded actions and digests. It must backtrack, because the digests that all versions share
+    are coarse: several steps may match until a later state tells them apart.
 
     If `is_lenient`, the recording accepts some states without comparing digests. Then only `way`
     and `which` may differ from the recorded labels, and the search is bounded.

@@ -383,7 +383,11 @@ class ScheduleSearch:
     # ---- the property ----------------------------------------------------------------------------
 
     def awaited(self, state: State, before: tuple[bool, ...]) -> tuple[bool, ...]:
-        """Return for each `leads_to` pair whether its goal is due in `state`, given `before`."""
+        """Return for each (premise, goal) of a `leads_to` whether the goal is awaited in `state`.
+
+        A goal is awaited from when its premise holds until the goal does. `before` is the answer
+        for the previous state.
+        """
         if self.prop is None or self.kind is not PropertyKind.LEADS_TO:
             return ()
         # The predicates alternate: premise, goal. `evaluate` returns None if one is true.
@@ -425,7 +429,8 @@ class ScheduleSearch:
         try:
             return with_violation(self.trace_of(path), self.prop.name, loop, self.header.violation)
         except ImpossibleTiming:
-            # Another path to the same points may have real times, and is not explored.
+            # The exact durations rule this path out. They may allow another path to the same
+            # points, which is not explored, so the answer is in doubt.
             self.doubt = "only widened durations let these steps violate the property"
             return None
 
@@ -447,9 +452,9 @@ class ScheduleSearch:
                 states = [start.state, *(point.state for _, point in cycle[:-1])]
                 unfairness = why_unfair(self.space, steps, states)
                 self.unfairness = self.unfairness or unfairness
-                # The tour takes every edge of the SCC. If it starves a step, so does every smaller
-                # cycle. But a smaller cycle that avoids a loss or a goal may be a violation even if
-                # the tour is not.
+                # The tour is a cycle through every edge of this strongly connected component (SCC).
+                # If it starves a step, so does every smaller cycle. But a smaller cycle that avoids
+                # a loss or a goal may be a violation even if the tour is not.
                 has_loss = any(self.space.fairness.is_loss[step] for step in steps)
                 if len(edges) == len(scc) or (unfairness and not has_loss):
                     continue
@@ -457,7 +462,11 @@ class ScheduleSearch:
         return None
 
     def tour(self, edges: Sequence[tuple[int, int, int]]) -> Walk:
-        """Return a cycle through all (source, step, target) edges of an SCC, from the first."""
+        """Return a cycle through all `edges` of a strongly connected graph, starting with the
+        first.
+
+        An edge is (source, step, target).
+        """
         untaken = set(edges)
         start = here = edges[0][0]
         inside = {source for source, _, _ in edges}

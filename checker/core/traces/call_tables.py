@@ -113,7 +113,7 @@ def operations(
 
 
 def blame(failure: Failure, rows: list[Operation]) -> None:
-    """Add the expected result to the row that failed, unless several of `rows` match it."""
+    """Note the expected result on the failed operation's row, if exactly one row matches it."""
     returned = failure.returned
     wanted = client_text(returned.client), repr(failure.call), stable_repr(returned.value)
     matches = {id(row): row for row in rows if (row.client, repr(row.call), row.result) == wanted}

@@ -31,7 +31,8 @@ from .trace import Trace, numbers_of
 if TYPE_CHECKING:
     from .reasons import Because
 
-# How a lasso violates each kind of property. Its stored violation says only that it never ends.
+# The words for how a lasso violates each kind of property. The stored text says only that the
+# execution never ends.
 CYCLE_FAILURES = {
     PropertyKind.EVENTUALLY_ALWAYS: "it is false",
     PropertyKind.LEADS_TO: "the goal is never reached",
@@ -74,7 +75,8 @@ def displayed_violation(trace: Trace) -> Violation | None:
                 if message := message_in_cycle(trace, prop):
                     text += f": {message}"
                 if trace.has_plain_clock:
-                    values = ()  # they only list the cycle's first steps, alike in any round
+                    # The values only list the cycle's first steps, which look alike in any round.
+                    values = ()
             else:
                 text += f", and {failure}"
         elif names and (is_late or repeats_name):
@@ -89,7 +91,10 @@ def displayed_violation(trace: Trace) -> Violation | None:
 
 
 def message_in_cycle(trace: Trace, prop: Property) -> str:
-    """Return the message that a user's property returns in the cycle. Trace files lack it."""
+    """Return the text that a user's property returns in place of False in the trace's cycle.
+
+    Trace files do not store that text, so the property is evaluated again.
+    """
     if trace.violation is None or trace.model.is_scenario:
         return ""
     from .reasons import returned_message

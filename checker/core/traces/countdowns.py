@@ -74,7 +74,8 @@ def recounted(value: Any, recount: Recount) -> Any:
     """Return a node, queue or connection with `recount` applied to the counters of each item."""
     if isinstance(value, NodeState):
         clocks = ((name, *recount(name, *counters)) for name, *counters in value.clocks)
-        # Clear the clocks first, since the new counters may equal the old ones but differ in type.
+        # Clear the clocks first. Otherwise new counters that equal the old ones, but differ in
+        # type, could be taken for no change.
         return value.with_clocks().with_clocks(tuple(clocks))
     if isinstance(value, Timed):
         return Timed(value.item, *recount(None, value.earliest, value.latest))

@@ -130,7 +130,7 @@ def is_reported(executed: ExecutedStep) -> bool:
 
 
 def is_detected(executed: ExecutedStep, node: str) -> bool:
-    """Return whether the node's code learns of it if this step ends one of its links."""
+    """Return whether the node's code would be told if this step ended one of its links."""
     labels = [spec.name for spec in executed.model.layout.slots]
     state: Any = executed.before[labels.index(node)]
     has_handler = method_of(state.node, "link_down") is not None

@@ -179,7 +179,10 @@ class ReferenceSpace(StateSpace[State]):
                     yield index
 
     def may_omit(self, node: State, step: int) -> bool:
-        """Return whether the step is a self-loop that a fair trace may omit, as in release 0.1."""
+        """Return whether a fair trace may leave out this step, because it changes nothing.
+
+        That is allowed only in a model without a budget of moves, as in release 0.1.
+        """
         return not self.has_move_budget and self.is_self_loop(node, step)
 
     def evaluate(self, predicate: Predicate, node: State) -> Violation | None:

@@ -39,9 +39,10 @@ def paragraph(moves: Iterable[MoveSentence]) -> str:
 
 
 def with_counted_bursts(sentences: Iterable[MoveSentence]) -> Iterator[MoveSentence]:
-    """Yield the sentences, with the middle of each run of one kind of move replaced by a count.
+    """Yield the sentences, replacing the middle of each run of similar moves by a count.
 
-    Otherwise a long run would crowd out the one different move that has made it harmful.
+    Only a few sentences are shown, so a long run could otherwise hide a different move that
+    matters.
     """
     for action, group in groupby(sentences, lambda each: each.action):
         burst = [*group]

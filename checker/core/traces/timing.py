@@ -129,8 +129,8 @@ class Problem:
                 t for t in countdowns.places[event] if countdowns.by_tag[t].start <= self.prefix
             }
 
-        # Items of one kind end in the order in which they start. So each round ends an item from
-        # before the cycle, or no later round will.
+        # Each round ends an item that started before the cycle, or no later round will, since items
+        # of one kind end in the order in which they start. That bounds the number of rounds.
         for _ in range(len(countdowns.places[-1]) + 2):
             self.last_round = len(countdowns.states) - 1
             for event in cycle:
@@ -255,8 +255,8 @@ class Problem:
     def final_time(self, events: Sequence[int]) -> int:
         """Return the end time of a trace whose last steps are ticks.
 
-        It is the time that the ticks suggest, but no later than the last item or any urgent one is
-        due.
+        It is the time that the ticks suggest, with two caps: the latest deadline of all pending
+        items, and the deadline of any item that time may not pass.
         """
         countdowns = self.countdowns
         due = {

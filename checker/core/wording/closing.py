@@ -86,7 +86,10 @@ def closing_text(ending: Ending, is_verbose: bool = False) -> str:
 
 
 def needs_verbose(fact: Fact, ending: Ending) -> bool:
-    """Return whether only `-v` shows the fact, since this verdict means the same without it."""
+    """Return whether the fact is shown only with `-v`.
+
+    That applies to details, and to how much was searched if there is a counterexample.
+    """
     return fact.is_detail or (isinstance(fact, Coverage) and ending.has_counterexample)
 
 

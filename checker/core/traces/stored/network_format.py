@@ -73,7 +73,7 @@ class KnownTexts:
         return self.texts[id(value)]
 
     def of_each(self, queue: tuple[Any, ...]) -> list[str]:
-        """Return the text of each item. Only a new item costs a call in Python."""
+        """Return the text of each item, looking up the cached ones in bulk for speed."""
         known = map(self.texts.get, map(id, queue))
         return [text or self(item) for text, item in zip(known, queue, strict=True)]
 
@@ -102,7 +102,10 @@ def cached_stored_text() -> SlotText:
 
 
 def has_private_names(state: State) -> bool:
-    """Return whether the state's exact digest would change with the internals of a runtime."""
+    """Return whether the state holds private names of a runtime, such as asyncio's.
+
+    Its exact digest would then change with that runtime's internals.
+    """
     return stored_text(state) != digest_text(state)
 
 

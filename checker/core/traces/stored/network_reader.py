@@ -51,8 +51,8 @@ from .network_format import (
 )
 from .recording import RecordedHeader, RecordedStep, Recording
 
-# Limits the connections between two nodes. Each enlarges every state, so a damaged file could
-# exhaust the memory.
+# The most parallel connections that a file may declare between two nodes. Each enlarges every
+# state, so a damaged file could otherwise exhaust the memory.
 MAX_LANES = 1_024
 MAX_TICKS = 1_000_000  # clock ticks before one step; more than any search takes
 MAX_DELAY = 1e18  # seconds; it only keeps out what cannot be printed
@@ -154,9 +154,10 @@ class NetworkRecording(Recording):
         return as_stored == self.stored_digest(number) or super().has_state(number, state)
 
     def has_violation(self, violation: Violation | None) -> bool:
-        """Return whether `violation` is acceptable in place of the recorded one.
+        """Return whether the replay's `violation` is acceptable in place of the recorded one.
 
-        If the model was edited and some states went uncompared, the violation's values must match.
+        Any violation is, unless the model was edited and some digests were skipped. The values that
+        the two violations report must then match, except in 0.3 traces with `clocks`.
         """
         if not (self.is_lenient and self.is_edited) or self.predates_moving_clocks():
             return True
@@ -217,7 +218,10 @@ class NetworkRecording(Recording):
 
 
 def lacks_released_digest(value: Any) -> bool:
-    """Return whether releases up to 0.4 hashed private fields of some node within `value`."""
+    """Return whether the digest that releases up to 0.4 stored for `value` is irreproducible.
+
+    That is so if they hashed private fields, such as a socket's, of a node within `value`.
+    """
     if isinstance(value, Digested):
         return not value.has_released_digest()
     if is_dataclass(type(value)):
@@ -301,7 +305,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require(key, data.get(key) is None or data[key] > 0)
     if data.get("horizon_ticks") is not None:
         require("tick_microseconds", data.get("tick_microseconds") is not None)
-    elif marker == NETWORK_TRACE_2:  # without any key of version 2, the horizon was lost
+    elif marker == NETWORK_TRACE_2:  # a version 2 file must have some version 2 key
         require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])

@@ -37,9 +37,9 @@ from .values import ValueIdMap
 
 SENT_CACHE_BITS = range(10, 23)  # log2 of the size of a task's cache of sent fingerprints
 CHANGE_BATCH_SIZE = 1 << 12
-# In a user's network, only expanding a state shows that it is quiescent. A violation in such a
-# state is reported with a predicate number of at least this, and under the label of the state's
-# last possible successor.
+# An offset added to a violation's predicate number. It marks a violation in a state that proved
+# quiescent only when it was expanded, as in a user's network. Such a violation is sorted under the
+# path label of the state's last possible successor.
 AFTER_EXPANSION = 1 << 32
 
 
@@ -72,7 +72,7 @@ class Expander:
             [model.semantics.has_move_budget and step.kind.is_node_step for step in model.steps],
             np.uint8,
         )
-        # Process-local hash of a firing -> (change ID, change).
+        # Maps a *firing*, this process's hash of a step's effect, to (change ID, change).
         self._change_by_firing: dict[int, tuple[int, Change]] = {}
         self.start_task(known_changes=(), violated=(), estimated_states=0)
 
@@ -81,8 +81,9 @@ class Expander:
     ) -> None:
         """Reset the per-task state. Properties whose index is in `violated` are skipped.
 
-        `known_changes` holds the IDs of the changes that the driver already has. `estimated_states`
-        is the size of the task's input, and sizes the cache `sent`.
+        `known_changes` holds the IDs of the step effects that the driver already has.
+        `estimated_states` is the size of the task's input, and sizes the cache of sent
+        fingerprints.
         """
         self.search.failed = None
         self.search.violations = {}
@@ -100,8 +101,8 @@ class Expander:
         self.sent = np.zeros(1 << bits, np.uint64)  # a lossy cache of the shuffled fingerprints
         self.sent_shift = np.uint64(64 - bits)  # a fingerprint's top bits are its cache index
         self._known_changes = frozenset(known_changes)
-        # A firing is a process-local hash of a step's effect. The kernel may skip only the firings
-        # whose change the driver has, since the task that saw any other may have been abandoned.
+        # The kernel skips the step effects (*firings*) that are already recorded. Count only those
+        # that the driver has: an earlier task here may have been abandoned, and its effects lost.
         known_firings = [
             firing
             for firing, (identifier, _) in self._change_by_firing.items()
@@ -397,12 +398,11 @@ def change_id(change: Change) -> int:
 
 
 def checked_on_discovery(model: Model) -> Model:
-    """Return a copy of the model that checks only what can be decided on an unexpanded state.
+    """Return a copy of the model without the checks that need a state's successors.
 
-    This is for models in which only expanding a state shows that it is quiescent. Every other
+    This is for models in which only expanding a state shows that it is quiescent. Each dropped
     property becomes an invariant without predicates, so that all properties keep their indices.
     """
-    # Emptying a property, instead of removing it, keeps the indices of the others.
     properties = tuple(
         prop
         if prop.kind in PER_STATE_KINDS

@@ -222,13 +222,13 @@ class DistributedSearch:
         self.frontiers.append(files)
         self.levels = [len(states)]
         self.label_bound = len(states)
-        # Other initial states may turn out to be quiescent when they are expanded.
+        # Count only the idle states. Others may prove quiescent when they are expanded.
         self.quiescent = sum(map(model.is_idle, states))
 
     def next_job(self) -> LevelJob:
         """Return the job for the next BFS level.
 
-        If the next labels would overflow, the job first replaces the present labels by their ranks.
+        If the next path labels would overflow, the job first renumbers the current ones 0, 1, 2...
         """
         steps = len(self.model.steps)
         depth = len(self.levels) - 1
@@ -521,10 +521,10 @@ def initial_violations(model: Model, states: Sequence[State]) -> Iterator[tuple[
 
 
 def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]:
-    """Return the kinds of property that apply to `state` before it has been expanded.
+    """Return the kinds of property that can be checked in `state` without its successors.
 
-    Unless the model declares which states are quiescent, only expanding a state reveals that. RUN
-    properties apply to quiescent states whose budget of moves and faults is spent.
+    QUIESCENT properties are included only if the model declares the state idle. RUN properties also
+    require that the budget of moves and faults is spent.
     """
     kinds = [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
     if model.is_idle(state):

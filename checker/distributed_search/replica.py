@@ -43,11 +43,11 @@ class Replica:
     def __init__(
         self, model: Model, builder: ModelBuilder | None = None, context: SearchContext = NO_CONTEXT
     ) -> None:
-        """Choose the codec that serializes the model's values for other processes.
+        """Wrap `model`, and choose the codec that serializes its values for other processes.
 
-        `compiler` and `network` are None unless the model is a user's `Network`. `lowering`, which
-        freezes mutable nodes into snapshots, is set only if the network has such nodes. Their
-        snapshots need `SnapshotCodec`.
+        The attributes `compiler` and `network` are None unless the model is a user's `Network`. If
+        that network has mutable nodes, `lowering` freezes them into snapshots, and the codec is a
+        `SnapshotCodec`.
         """
         self.model = model
         self.context = context
@@ -95,7 +95,10 @@ class Replica:
 
 
 def as_explored(model: Model) -> Model:
-    """Return the model, with extra properties that detect vacuous passes if it needs them."""
+    """Return the model as it is searched, with extra properties if it declares premises.
+
+    These detect vacuous passes, such as a property that holds only since its premise is never true.
+    """
     return vacuity.with_premises(model) if model.semantics.declares_premises else model
 
 
@@ -133,7 +136,8 @@ def order_key(item: object) -> str:
     """Return a key for a node's name, a move or a property that is the same in every process."""
     if isinstance(item, tuple | list):
         return json_digest([*map(order_key, item)])
-    # `canonical` includes a function's captured values. For data it may change with pickling.
+    # Use `canonical` only for functions, since it covers their captured values. For data, its
+    # result may change with pickling, and so differ between processes.
     return digest(canonical(item) if callable(item) else ValueCodec().term(item))
 
 

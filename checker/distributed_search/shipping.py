@@ -174,8 +174,8 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
 def ship_system(system: System) -> ShippedSystem:
     """Return a picklable snapshot of a loaded model. Raises ShippingError.
 
-    A scenario is sent as it is. A network is sent as its files if loading them again gives the same
-    network, and is pickled otherwise.
+    A TOML scenario is sent as it is. A user's `Network` is sent as its files if loading them again
+    gives the same network, and is pickled otherwise.
     """
     target: ShippedTarget
     # `settings` is (params, assumptions, attributes). Only a model loaded again from files needs
@@ -209,8 +209,8 @@ def is_reloadable(system: NetworkSystem, project: Project) -> bool:
     """Return whether loading the system's file again gives the same network."""
     # A parameter that is not a literal is recorded as "<object ...>", and cannot be rebuilt.
     has_objects = any(text.startswith("<object ") for text in system.params.values())
-    # If the calling program also imports one of the model's modules, it may have changed its
-    # globals.
+    # The calling program may have changed the globals of a model's module that it imports too.
+    # Loading the file again would lose those changes.
     shared = (sys.modules.get(n) for n in project.sources if n not in project.modules)
     is_shared = any(module and project.owns(module.__name__, module) for module in shared)
     return not has_objects and not is_shared and project.matches_files()

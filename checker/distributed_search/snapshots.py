@@ -40,7 +40,10 @@ class SnapshotCodec(ValueCodec):
         self.portable: set[str] = set()  # the digests that `require_portable` has accepted
 
     def digested_content(self, value: Digested) -> Term:
-        """Return (form,) for a message, and (form, term of its name and timers) for a node."""
+        """Return the tuple to send for a frozen message or node.
+
+        It holds the value's form and, for a node, the term that encodes its name and timers.
+        """
         assert isinstance(value, MergedSnapshot | FrozenPacket)
         if value.digest not in self.portable:
             self.require_portable(value)

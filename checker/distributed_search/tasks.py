@@ -313,7 +313,7 @@ class EdgeScan:
 
 
 def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
-    """Write the edges that may lie on a cycle; yield a report per file (partition and depth)."""
+    """Write the edges that may lie on a cycle, and yield one report per partition and depth."""
 
     def scan_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
         expander = job.expander(partition)
@@ -360,7 +360,7 @@ def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int)
 
 
 def warm_up_executor(versions: Mapping[str, str], batches: Batches) -> Iterator[pa.RecordBatch]:
-    """Verify the package versions. Raises VersionMismatchError."""
+    """Verify that this executor has the given package `versions`. Raises VersionMismatchError."""
     require_same_versions(versions)
     # Spark collects garbage after every task. Make the collector skip the loaded modules.
     gc.freeze()

@@ -1,8 +1,8 @@
-"""Report the transitions that stay within a model's bounds, for the searches written in Python.
+"""Track which steps stay within a model's bounds, for a warning. The Python engines use this.
 
 The checker warns if every call of some handler leads beyond the bounds, such as the state
-constraint. `CutOffs` tracks this. It *awaits* the steps whose calls it has not yet seen to stay
-within the bounds, and only the search can tell when they do.
+constraint. A `CutOffs` object lists the steps that are still in doubt, as *awaited*. The search
+reports when one of them stays within the bounds.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Admissions:
         self.reported: set[ExactTuple] = set()
 
     def report(self, search: Search, i: int, steps: list[int], targets: list[int]) -> None:
-        """Report the transitions from state i of the search."""
+        """Tell `cut_offs` which awaited steps stay within the bounds when fired in state i."""
         model = search.model  # not cached: the model gains steps when a search resumes
         assert self.cut_offs is not None
         target_by_step = dict(zip(steps, targets, strict=True))

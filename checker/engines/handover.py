@@ -69,9 +69,9 @@ def queue_length(search: MemoizedSearch) -> int:
 
 
 def hand_over() -> int | None:
-    """Return None, which means "hand over now", or `sys.maxsize` if the native code is not built.
+    """Ask for a hand-over by returning None, unless the compiled engine is not built.
 
-    The caller uses a number as its next milestone, so `sys.maxsize` keeps the search in Python.
+    In that case, return `sys.maxsize` as the next milestone, which keeps the search in Python.
     """
     if native.is_built():
         return None

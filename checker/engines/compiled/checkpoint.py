@@ -125,7 +125,7 @@ class Checkpoint(Manifest):
             )
         search.quiescent = manifest["quiescent"]
         search.fired = np.array(manifest["fired"], np.int64)
-        # Only a model that does not declare its idle slots has these counters.
+        # These counters exist only if the search must find the quiescent states itself.
         if search.quiescence is not None:
             search.quiescence.states, search.quiescence.violations = manifest["at rest"]
             search.quiescence.expanded, search.quiescence.bounded = manifest["extent"]

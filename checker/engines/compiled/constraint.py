@@ -59,10 +59,10 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 def report_admitted(
     search: BatchExpander, cut_offs: CutOffs, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Tell `cut_offs` which of the steps that it waits for have stayed within the constraint.
+    """Tell `cut_offs` which of its `awaited_steps` have led to a state within the constraint.
 
-    `cut_offs` finds the handlers whose every call leaves the constraint. Each reaction (memoized
-    effect) is reported once. `indices` are the successors that stay within the constraint, and
+    `cut_offs` finds the handlers whose every call leaves the constraint. Each memoized effect of a
+    step is reported once. `indices` are the successors that stay within the constraint, and
     `origin` their parents' rows in `batch`.
     """
     model = search.model

@@ -38,10 +38,10 @@ VALUE_MASK = (1 << VALUE_BITS) - 1
 
 
 class SlotChanges(NamedTuple):
-    """The changes that some reactions make to slots, as parallel arrays.
+    """Parallel arrays that list how reactions change the values of slots.
 
-    A *change* concerns one slot, and belongs to one reaction, its `owner`. It has one *transition*
-    for each pair of values, before and after, that it can connect.
+    A *change* is what one reaction, its `owner`, does to one slot. It has a *transition* for each
+    (old value, new value) pair that it can cause.
     """
 
     owner: I64  # [change]
@@ -143,10 +143,11 @@ def append_transitions(tables: Tables, looked_up: list[tuple[int, int]]) -> I64:
 def receive_transitions(
     tables: Tables, taken: list[tuple[int, int]], both: list[tuple[int, int, int]]
 ) -> list[I64]:
-    """Return arrays with the rows (change, old value, new value) for the changes that receive.
+    """Return how receiving a message changes channels, as rows (change, old value, new value).
 
-    `taken` lists (change, message), which applies to every channel value that starts with the
-    message. `both` adds the trie node of an append to the same channel.
+    `taken` lists (change, message) pairs. Each applies to every channel value that starts with the
+    message. `both` lists the receives that also append to the same channel, with the trie node that
+    memoizes the append.
     """
     head = tables.head.array[: len(tables.values)]
     tail = tables.tail.array

@@ -149,7 +149,7 @@ class MemoryManager:
                 shard.spill()
 
     def flush_tasks(self, search: StateGraph) -> list[Callable[[], None]]:
-        """Return tasks that write the edge logs ahead of a spill. They may raise StoreError."""
+        """Return tasks that flush the edge logs that have a file. They may raise StoreError."""
         # A log has a file once it has spilled, or if it belongs to a checkpoint.
         logs = [
             log
@@ -159,7 +159,7 @@ class MemoryManager:
         return [partial(self._write, log.flush) for log in logs]
 
     def _write(self, write: Callable[[], None]) -> None:
-        """Call `write`. If it fails and there is no memory limit, keep the edges in memory."""
+        """Call `write`. If it fails, raise under a memory limit, or else set `is_disk_full`."""
         try:
             write()
         except StoreError:

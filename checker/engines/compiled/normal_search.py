@@ -33,7 +33,11 @@ from .workers import Workers
 
 
 class NormalTables:
-    """For each distinct value: its marks, load, hash keys and rewrites under a `NormalForm`."""
+    """Arrays that cache each distinct value's marks, rewrites, hash keys and load.
+
+    A *load* is a number. A state gets the mark LOADED if its values' loads sum to `form.limit` or
+    more.
+    """
 
     def __init__(self, tables: Tables, form: NormalForm, threads: Workers) -> None:
         self.threads = threads

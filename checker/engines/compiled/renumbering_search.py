@@ -93,14 +93,11 @@ class RenumberingSearch(NormalSearch):
         return chunk_from_rows(self, rows).fingerprints
 
     def renumber_candidates(self, batch: Chunk) -> None:
-        """Replace each successor of a batch by one candidate for each of its normal forms.
-
-        `edges` holds positions in the list of all the batch's candidates, ordered by parent.
-        """
+        """Replace each successor of a batch by one candidate for each of its normal forms."""
         numbers = self.numbers
         origin, indices = self.candidates.by_row(len(batch))
-        # A step that leaves the state constraint has its parent's fingerprint, so it is skipped
-        # too.
+        # Skip the successors that have their parent's fingerprint: self-loops, and steps that leave
+        # the state constraint. `edges` indexes the others in `origin` and `indices`.
         has_effect = self.candidates.fingerprints[indices, 0] != batch.fingerprints[origin, 0]
         edges = np.flatnonzero(has_effect)
         raw = self.successors(batch, origin[edges], indices[edges]).rows
@@ -131,7 +128,7 @@ class RenumberingSearch(NormalSearch):
         self.mappings[replaced] = mappings
 
     def report_returns(self, sources: StateVectors, successors: StateVectors) -> None:
-        """Report the steps whose changed result is renumbered back to their source state.
+        """Report the steps that change a state, but whose change the renumbering undoes.
 
         `Renumbering.on_return` is called once for each distinct change from `sources` to
         `successors`.

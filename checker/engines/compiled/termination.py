@@ -105,10 +105,11 @@ def classify_cycles(
 
 
 def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tuple[I32, EdgeArrays]:
-    """Expand `states`, and return each edge's source and the graph, by index into `states`.
+    """Build the graph among `states`, and return the source of each edge and the graph.
 
-    Every enabled step has an edge, because fairness depends on what is enabled. Its target is -1
-    unless it is a protocol step to one of `states` with the same value of `is_spent`.
+    States are numbered by their index in `states`. Every enabled step has an edge, because fairness
+    depends on what is enabled. Its target is -1 unless it is a protocol step to one of `states`
+    with the same `is_spent` (whether the environment has no moves left).
     """
     is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     keys = sort_keys(states.fingerprints)

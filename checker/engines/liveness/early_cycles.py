@@ -48,8 +48,8 @@ class EarlyCycleSearch:
         """
         self.findings = findings
         self.first = first
-        # A model with a budget of moves gets no looks. It must terminate only after its last move,
-        # and judging that needs the whole graph.
+        # Take no looks if the model has a budget of moves. Such a model need not terminate until
+        # its last move is made, and judging that needs the whole graph.
         is_wanted = (first or findings is not NO_FINDINGS) and not model.semantics.has_move_budget
         self.sought = {p.name for p in model.properties if p.kind in LIVENESS and is_wanted}
         self.found: set[str] = set()
@@ -63,10 +63,10 @@ class EarlyCycleSearch:
         return max(FIRST_LOOK_STATES, 2 * self.seen)
 
     def is_due(self, expanded: int, starts_level: bool) -> bool:
-        """Return whether to look now, with `expanded` states expanded.
+        """Return whether a look is due, now that `expanded` states have been expanded.
 
-        The rule by counts applies only at the start of a BFS level, where all engines' counts
-        agree.
+        A look is due by CPU time or by the number of states. The number is tested only at the start
+        of a BFS level, where it is the same in all engines.
         """
         if self.found == self.sought or expanded < self.next_size:
             return False

@@ -141,10 +141,11 @@ def unwind(parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
 
 
 class CycleSearch:
-    """A search for shortest weakly fair cycles, from which each start is removed once it is tried.
+    """A search for the shortest weakly fair cycle through each of several start states in turn.
 
-    By state, `edges` holds the outgoing edges and `pending` the enabled fairness classes. `work`
-    counts the effort of all searches so far, up to MAX_WORK.
+    Each start is removed from the graph once it has been tried. By state, `edges` holds the
+    outgoing edges and `pending` the enabled fairness classes. `work` counts the effort so far, up
+    to MAX_WORK.
     """
 
     def __init__(self, region: FairRegion) -> None:

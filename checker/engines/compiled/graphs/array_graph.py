@@ -229,11 +229,12 @@ class ArrayGraph(ExploredGraph):
     def apply_fairness(
         self, scc_ids: Integers, source: Integers, edges: Integers
     ) -> tuple[Integers, Integers, Mask]:
-        """Drop the edges of the SCCs that are not weakly fair, and return (source, edges, mask).
+        """Filter edges by fairness, and return the remaining (source, edges) and a mask over them.
 
-        An SCC is weakly fair if it takes every class that is enabled in all its states. The mask is
-        false for each edge that loses a message which its SCC never delivers. The given `edges` lie
-        within SCCs, `source` has the state that each leaves, and `scc_ids` each state's SCC.
+        An SCC's edges are dropped if it never takes a class that is enabled in all its states (weak
+        fairness). The mask is false for each edge that loses a message which its SCC never
+        delivers. The given `edges` lie within SCCs, `source` has the state that each leaves, and
+        `scc_ids` each state's SCC.
         """
         fair = self.is_fair[self.edges.step[edges]]
         # `taken`, `always`, `starved` and `lost` hold pairs of an SCC and a class, each packed into

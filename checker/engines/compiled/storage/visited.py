@@ -55,8 +55,8 @@ class VisitedSet:
     def _insert_resident(self, candidates: Candidates, rows: int, base: int) -> int:
         """Insert the successors of the first `rows` states, and return how many are new.
 
-        New ids start at `base`. All shards must be in memory. One thread does the insertion, which
-        is less than half the work of a concurrent one.
+        New ids start at `base`. All shards must be in memory. Only one thread is used, since
+        inserting concurrently takes more than twice the work.
         """
         candidates.is_provisional = False
         row = new_count = 0

@@ -1,15 +1,15 @@
 """Cache the results of safety predicates in tables that the native search code can read.
 
 A state has a value id for each *slot* (state variable). A *check* is a predicate with a trie of its
-results. A lookup follows one value id for each slot that the predicate reads, and ends in 1 if it
-fails, or 0 if it holds. A *bundle* is one check for several predicates on the same slots.
+results. A lookup follows the value ids of the slots that the predicate reads, and ends in 1 (fails)
+or 0 (holds). A *bundle* is one check for several predicates on the same slots.
 
 Two things save lookups:
 
-* An invariant that held before a step can fail only if the step changed a slot that it reads. So
-  each memoized effect of a step (a *reaction*) lists the checks that it *triggers*.
-* Values of a slot that no multi-slot check can tell apart form a *class*. They share their trie
-  nodes, and their bit in `LookupTrie.holds`.
+* After a step, only the invariants that read a changed slot are checked. Each memoized effect of a
+  step (a *reaction*) lists these checks, which it *triggers*.
+* Predicates on several slots often use only part of each value. Values that all these predicates
+  treat alike form a *class*, and share their trie nodes and their bit in `LookupTrie.holds`.
 
 `native/kernels/predicates.pxi` makes the lookups.
 """
@@ -225,11 +225,11 @@ class CheckTables:
     def _specialize_check(
         self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
     ) -> tuple[int, int, int, int, int]:
-        """Return a row of `triggered`: an invariant's lookup, advanced by a step's written value.
+        """Do in advance the part of an invariant's trie lookup that a step's written values decide.
 
-        The row has the check, the trie node to continue from, and the range of `self.slots` left to
-        look up. Its last item is the remaining slot of a two-slot check with one known value, or
-        -1.
+        Returns a row for `triggered`: the check, the trie node to continue from, the range of
+        `self.slots` left to look up, and one more item. For a two-slot check with one known value,
+        that item is the other slot. Otherwise it is -1.
 
         If no value is known and the step touches only one of two slots, the untouched slot is
         looked up first, because adjacent states often share its value.
@@ -310,11 +310,11 @@ class CheckTables:
         return node
 
     def _store(self, node: int, value: int, result: int, covers_class: bool) -> None:
-        """Store a check's result in the trie, and in the node's bit mask if a whole class passes.
+        """Store a check's result for `value` at the trie node `node`: 1 if it fails, else 0.
 
-        `result` is 1 if the check fails. `covers_class` says that all values in the class of
-        `value` have this result. The mask has a bit for each of the slot's first HOLDS_BITS
-        classes.
+        `covers_class` says that all values in the class of `value` have this result. If they pass,
+        the class's bit is also set in `lookup.holds[node]`. Only a slot's first HOLDS_BITS classes
+        have a bit.
         """
         if self.lookup.get(node, value) is None:
             self.lookup.put(node, value, result)

@@ -115,7 +115,7 @@ def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, view
 def only_has_more_steps(model: Model, old: Model) -> bool:
     """Return whether `model` is `old` with further steps, so that the tables of `old` stay valid.
 
-    Two models that share a cache may differ in more: either may have been derived for another task.
+    Sharing a cache does not prove this: either model may be a variant made for another task.
     """
     steps = {(step.action, step.arguments) for step in model.steps}
     old_steps = {(step.action, step.arguments) for step in old.steps}

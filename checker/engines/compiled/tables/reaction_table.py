@@ -159,7 +159,10 @@ class InternedReactions(ValueTable):
         return self._append_nodes[key]
 
     def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
-        """Memoize the new channel and budget values when step `index` has `reaction` in `row`."""
+        """Memoize the new channel and budget values that `reaction` produces in the state `row`.
+
+        An exception is recorded as a failure of step `index`.
+        """
         # The input channel, and the reaction's rows in `appended`.
         taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
         for slot, node in self.appended.items[lo:hi]:

@@ -164,7 +164,11 @@ class StepTables(InternedReactions):
         )
 
     def _add_selector(self, group: StepGroup) -> None:
-        """Record each step's only case, or a trie that selects its case by one slot's value."""
+        """Record how the kernels find the case of each step of `group`.
+
+        If a slot's value decides the footprint, each step gets a trie from that value to its case.
+        Otherwise each step has one fixed case.
+        """
         # This hint names a slot whose value decides which slots the action accesses.
         dynamic = self.model.hints.dynamic_footprints.get((group.step.action, group.step.arguments))
         if dynamic is None:
@@ -184,7 +188,9 @@ class StepTables(InternedReactions):
         return value_id
 
     def _mark_blocked(self, slot: Slot, value_id: int) -> None:
-        """Mark the steps that this value disables, as an empty channel or too low a budget."""
+        """Mark the steps that a value disables because it is an empty channel or too low a
+        budget.
+        """
         if slot in self._receivers and self.head[value_id] < 0:
             self._mark_disabled(value_id, self._receivers[slot])
         if steps := self._guarded.get(slot):
@@ -291,7 +297,10 @@ class StepTables(InternedReactions):
     # ---- misses ----------------------------------------------------------------------------------
 
     def memoize_step(self, row: Row, index: int) -> None:
-        """Store the entries that the kernels need to fire step `index`, whose guards pass."""
+        """Memoize the effect of step `index` in the state `row`.
+
+        The step must already have passed its guard: the test of its budget or constraints.
+        """
         with self.lock:
             group = self._step_groups[index]
             case_id = self.selector_node.items[index]  # with a selector, the trie of the cases
@@ -381,9 +390,9 @@ class StepTables(InternedReactions):
         return codes + [surplus_code(codes[0])] * (group.size - len(codes))
 
     def _fail_outcome(self, group: StepGroup, choice: int, cause: Exception) -> int:
-        """Record an exception for all steps that share this outcome, and return FAILED.
+        """Record that outcome number `choice` of an action raised `cause`, and return FAILED.
 
-        `choice` is the outcome's index in its action. Groups with equal keys share their cases.
+        It is recorded for all groups with the same key as `group`, since they share their cases.
         """
         for other in self._step_groups:
             if other.key == group.key:
@@ -398,6 +407,6 @@ def disabled_code(outcome: Disabled) -> int:
 def surplus_code(first: int) -> int:
     """Return the "disabled" code for a spare step of an action that has fewer outcomes than steps.
 
-    `first` is the code of the action's first step.
+    The step is permanently disabled if `first`, the code of the action's first step, says so.
     """
     return first if first == PERMANENTLY_DISABLED else DISABLED

@@ -69,7 +69,7 @@ class Reduction:
         self.model = model
         self.accesses = [slot_access(model, step) for step in model.steps]
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
-        # The narrowing slot, or -1 unless all hints name the same one.
+        # The slot whose value limits where steps can append; -1 unless all hints name the same one.
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
         # The steps that may change the narrowing slot.
         changers = [j for j, access in enumerate(self.accesses) if self.slot in access.changes]
@@ -96,7 +96,7 @@ class Reduction:
         )
 
     def _drainers(self, slot: Slot) -> Masks:
-        """Return the steps that serve `slot` or may make it idle."""
+        """Return the steps that handle the pending work of `slot` or may make it idle."""
         steps = self.model.steps
         members = [
             j for j, step in enumerate(steps) if may_drain(self.model, step, self.accesses[j], slot)
@@ -104,9 +104,10 @@ class Reduction:
         return mask(len(steps), members)
 
     def add_variant(self, value_id: int, value: Value) -> None:
-        """Add the variant of the relations for the states in which the narrowing slot has `value`.
+        """Compute the dependencies between steps for the states in which `self.slot` has `value`.
 
-        Once there are MAX_VARIANTS variants, further values use the general variant 0.
+        That value limits where steps can append, so this *variant* has fewer dependencies than the
+        general variant 0. Once there are MAX_VARIANTS variants, further values use variant 0.
         """
         if value_id >= len(self.variant_by_value):
             self.variant_by_value = np.concatenate(

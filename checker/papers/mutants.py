@@ -166,8 +166,8 @@ def mutated_source(mutant: Mutant, text: str | None = None) -> str:
 def lines_of(mutant: Mutant) -> list[int]:
     """Return the source line numbers that `mutant.line` refers to.
 
-    That is either the number of a pseudocode line, which comments in the source cite, or the name
-    of a function. `printed[0]` is a source line's citation of the original paper.
+    `mutant.line` is the name of a function, or the number of a pseudocode line, which comments in
+    the source cite.
     """
     if mutant.line.isdigit():
         return [

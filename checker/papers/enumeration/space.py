@@ -53,11 +53,11 @@ KINDS = (
     JOIN,
 ) = range(len(KINDS))
 FILTER_KINDS = (SUBSCRIBE, UNSUBSCRIBE)
-# These kinds of move work with every overlay, but occur only if --kinds requests them.
+# These kinds of move are generated only if --kinds requests them. They work with every overlay.
 OPTIONAL_KINDS = (PUBLISHER_MOVE, *FILTER_KINDS, JOIN)
 DEFAULT_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
-# The allowed and default kinds of move if the brokers build the overlay from heartbeats. Migrations
-# and merges are left out, since those brokers make them by themselves.
+# If the brokers build the overlay from heartbeats, these kinds of move are allowed, and are the
+# default. Such brokers migrate and merge by themselves, so those moves are left out.
 HEARTBEAT_KINDS = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
 LINK_KINDS = (LINK_DOWN, LINK_UP)
 Action = tuple[int, int, int]  # kind, subject, target or NONE
@@ -99,7 +99,7 @@ class ScenarioSize:
 
     @property
     def units(self) -> int:
-        """The number of moves and publications, which are the elements of the partial order."""
+        """The number of moves plus publications, which the scenario puts in a partial order."""
         return self.moves + self.events
 
 
@@ -284,11 +284,11 @@ def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | Non
 
 
 def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool:
-    """Return whether the moves and their order are lexicographically least under `symmetries`.
+    """Return whether no renaming in `symmetries` makes the moves, or the order between them,
+    lexicographically smaller.
 
-    Each symmetry is a renaming, by index, that preserves the placement of clients and events.
-    `candidate.before` holds the (earlier, later) pairs of the order, in which publications are
-    numbered after the moves.
+    Each renaming preserves the placement of clients and events. `candidate.before` holds the order
+    as (earlier, later) pairs, in which publications are numbered after the moves.
     """
     moves = range(len(candidate.moves))
     order = sorted(candidate.before)
@@ -322,7 +322,9 @@ def _sorting_permutations(moves: list[Action], ranked: list[Action]) -> Iterator
 
 
 def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "") -> Scenario:
-    """Convert a candidate to a scenario, keeping the transitive reduction of its order."""
+    """Convert a candidate to a scenario, in which each move waits only for its direct
+    predecessors.
+    """
     from roamcheck.model.papers.scenario import (
         Heartbeats,
         Scenario,

@@ -134,8 +134,8 @@ class BurstDriver(ScenarioDriver):
     def run_bursts(self, first: Burst, is_calm: bool) -> None:
         """Make the burst `first` and up to three more, and then finish the run.
 
-        With `is_calm`, make only the first and no racing moves, so that the published protocol
-        passes.
+        With `is_calm`, make only the first burst and no racing moves. That avoids the published
+        protocol's own bugs.
         """
         self.is_calm = is_calm
         self.burst(first)
@@ -171,10 +171,10 @@ class BurstDriver(ScenarioDriver):
         self.repeat(("client-move", "publish"))
 
     def race(self) -> None:
-        """Make a few moves that race with the backlog.
+        """Make a few moves while the burst's messages are still pending.
 
-        If a broker has stopped reading, usually cut its full links: counters that are kept for a
-        link may wrongly outlive it.
+        If a broker has stopped reading, usually cut its congested links, to expose per-link
+        counters that wrongly outlive their link.
         """
         if self.deaf in self.brokers and "link-down" in self.kinds and self.random() < 0.6:
             for peer in self.network.overlay.neighbours(BrokerId(self.deaf)):
@@ -274,8 +274,8 @@ class BurstDriver(ScenarioDriver):
             steps = [step for step in network.enabled if not self.is_held(*step)]
             if not steps or not self.take(self.pick(steps)):
                 return
-        # Only `settle` may report a suspected livelock, since the loop above is unfair: one node
-        # never reads.
+        # The loop above is unfair, since one node never reads. So its failure to end is no sign of
+        # a livelock, which only `settle` may report.
         network.settle(self.rng.randrange, self.inject_fault)
 
     def is_held(self, action: str, sender: str, receiver: str) -> bool:

@@ -89,7 +89,7 @@ def cause_by_moves(run: BrokerRun) -> Cause:
 
 
 def amendments(system: ScenarioSystem) -> dict[str, str]:
-    """Return the amended value of each reading in which the published protocol still differs.
+    """Return the corrections that the published protocol does not use yet, as {reading: value}.
 
     The result is empty for the repaired protocol, a user's variant and a mutant.
     """

@@ -50,7 +50,7 @@ BaseOutcome = Literal["holds", "lacks", "survives", "fails", "undecided"]
 
 
 def verdict_of(model: Model, layout: ScenarioLayout, run: BrokerRun, failure: Failure) -> Verdict:
-    """Return the verdict for a run's failure, with a path of `model` that is yet to be replayed.
+    """Translate a run's failure into a verdict with a path of `model`, which the caller replays.
 
     A run that never became quiescent is `Violated` if a fair cycle is found, and otherwise
     `Suspected`. Raises ReplayMismatch.
@@ -110,9 +110,10 @@ def lasso_within(
 
 
 def may_fail(model: Model, run: BrokerRun) -> bool:
-    """Return whether a bounded search of `model`, a changed protocol, finds the run's failure.
+    """Return whether the run's failure may persist in `model`, another version of the protocol.
 
-    An exception or an endless run counts too, since it may only hide the state that failed before.
+    The search is bounded. An exception or an endless run counts as the failure too, since either
+    may keep the search from the state that failed before.
     """
     assert run.failure is not None
     model = with_property(model, run.failure.property)

@@ -38,9 +38,9 @@ HANDSHAKE_PROGRESS = (
     0.8  # the probability that a flapping link lasts for another attempt to deliver
 )
 MOVE_ATTEMPTS = 12  # the number of tries to draw a move, since a drawn move may be disabled
-# Bounds on the probability that a due fault is tried before a step. 0 or 1 would exclude schedules.
-# The lowest lets a fault strike at the end of a long flood of messages. The highest lets faults hit
-# both a frame and its retransmissions.
+# Once a fault is due, it is tried before each step with a probability between these bounds. 0 or 1
+# would exclude schedules. The lowest lets a fault strike at the end of a long flood of messages.
+# The highest lets faults hit both a message and its retransmissions.
 LEAST_FAULT_CHANCE = 0.03
 MOST_FAULT_CHANCE = 0.6
 FAULT_CHANCE_PER_WEIGHT = 0.2

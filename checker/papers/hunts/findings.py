@@ -205,7 +205,10 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
         return [] if guards is None else [*guards.warnings()]
 
     def shrink(self, run: BrokerRun) -> BrokerRun:
-        """Return a smaller run that fails alike. If the base passes `run`, it passes the result."""
+        """Return a smaller run with the same failure.
+
+        If the base passes `run`, it also passes the smaller run, so the variant stays to blame.
+        """
         hunter = self.hunter
         if run.has_long_burst:
             run = shortest_burst(hunter, run)
@@ -245,7 +248,7 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
 
 
 def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
-    """Return the run with the fewest repeats of its long burst that fails alike, with equal blame.
+    """Shorten the run's long burst as far as possible, keeping the same failure and blame.
 
     A long burst repeats one move up to about a thousand times. Each try reruns the same seed.
     """
@@ -266,8 +269,9 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
         best = tried
         return True
 
-    # A length in this range means that the failure ended a burst of round trips (two moves each)
-    # early. Such a failure usually needs all the moves, so first try just one fewer.
+    # A burst has LENGTH repeats, of two moves each if they are round trips. So a length in this
+    # range means that the failure ended round trips early. Such a failure usually needs all the
+    # moves, so first try just one fewer.
     is_cut_short = LENGTH < burst.length < 2 * LENGTH
     if is_cut_short and not fails(burst.length - 1):
         return replace(run, threshold=Threshold(burst.length, burst.length - 1))
@@ -276,7 +280,7 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
 
 
 def finding_of(hunter: Hunter, run: BrokerRun, scope: str) -> SeedFinding:
-    """Return the finding for a failing run from a `scope`, a search of all small networks."""
+    """Return the finding for a failure that a search of all small networks (`scope`) has found."""
     examiner = ScenarioHunter(hunter)
     with hunter.guarded():
         return replace(examiner.examine(run), scope=scope)

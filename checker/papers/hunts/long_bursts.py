@@ -84,7 +84,7 @@ class LongBurstDriver(BurstDriver):
         self.deaf = None
         self.mend()
         self.work()
-        # Follow only a long enough burst with other moves. The usual bursts cover the short case.
+        # Make other moves afterwards only if the burst was long. Other seeds cover short bursts.
         is_due = length > 2 * USUAL_LIMITS[-1] if shortened is None else shortened.has_sequel
         has_sequel = is_due and not network.is_over
         if has_sequel:
@@ -96,7 +96,8 @@ class LongBurstDriver(BurstDriver):
         """Make a few moves after the burst, since a wrong counter may do harm only then."""
         self.repeat(("publish", "client-move", "publish"))
         if "subscribe" in self.kinds:
-            # Subscribe while detached, so that only a version number reveals the change.
+            # Subscribe while detached, so that brokers can tell the change only from a version
+            # number.
             if "client-move" in self.kinds:
                 self.take(("detach", self.actor, ""))
                 self.work()
@@ -123,8 +124,8 @@ class LongBurstDriver(BurstDriver):
     def snapshot(self) -> Snapshot:
         """Return the state of the nodes that this burst could bring to a limit."""
         network = self.network
-        # Compare only the brokers, since clients record every event and so always change. Their
-        # state matters only if a failing link will return those events to the sender.
+        # Usually leave out the clients, which record every event and so always change. Their state
+        # matters only if a failing link will return those events to the sender.
         nodes = network.nodes if self.pattern.ending == "link-down" else self.brokers
         return Snapshot([*self.own_values()], [*map(network.value, nodes)])
 

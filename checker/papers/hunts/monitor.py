@@ -69,8 +69,8 @@ class Checks:
         self.is_framed = layout.framed
         self.declared = universe_of(layout)
         self.is_well_formed = p.message_validator(self.declared, layout.rules.names_subscribers)
-        # A cache of one subscriber's table rows that have passed the checks. The same rows recur at
-        # many brokers.
+        # Each entry is a broker's table rows for one subscriber, which have passed the checks. The
+        # same rows recur at many brokers, and need no second check.
         self.valid_rows: set[object] = set()
         # A callback that `VariantReach` sets to watch a run. It gets a node's new state and its
         # previous state, or None if that is unknown.

@@ -30,7 +30,7 @@ class Payloads:
         self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)
 
     def count(self, message: Any) -> int:
-        """Return how many events a message has carried, as far as the run has shown."""
+        """Return how many events the message has in fields that are known to be carriers."""
         return sum(field in self.carriers for field, _ in self.events_in(message))
 
     def events_in(self, message: Any) -> Iterator[tuple[MessageField, str]]:
@@ -41,9 +41,11 @@ class Payloads:
                     yield (type(message), field.name), text
 
     def before_receipt(self, node: Any, message: Any) -> None:
-        """Record from which field the node learns each event, unless it is a mere request.
+        """Record, for each event that the message names, the field from which the node learns of
+        it.
 
-        A field that is no known carrier is taken for a request if the node already stores the id.
+        Skip an event whose id the node already stores, unless the field is a known carrier: the
+        message probably just requests that event.
         """
         for field, event in self.events_in(message):
             if field in self.carriers or event not in stored_names(node):

@@ -1,9 +1,9 @@
 """Find the lines, functions and size limits in a user's protocol code that random runs never reach.
 
-Tracing every line in every run would be slow, so a line is traced only until this process has run
-it. Each run thus reports what the process has not reached so far. The intersection of all reports
-does not depend on how seeds are divided among processes, and most reports are equal, as a
-distributed sweep needs.
+Tracing every line in every run would be slow, so a process stops tracing a line once it has run it.
+Each run thus reports what no run in its process has reached so far. The final result is the
+intersection of all reports, which does not depend on how seeds are divided among processes. Most
+reports are equal, as a distributed sweep needs.
 """
 
 from __future__ import annotations
@@ -104,9 +104,9 @@ class VariantReach:
         return replace(run, missed_lines=self.missed, unused=unused, far_limits=far)
 
     def forget_unjudged(self, judged: Callable[[], BrokerRun]) -> None:
-        """Discard the latest run's new coverage, and record only that of its checked prefix.
+        """Record coverage only for the part of the latest run in which all properties were checked.
 
-        `judged` replays that prefix.
+        This discards the run's new coverage, and calls `judged` to replay that part.
         """
         if self.recorder.lines == self.earlier_lines and self.gauge.near == self.earlier_near:
             return
@@ -129,7 +129,10 @@ class VariantReach:
         return LinkedVariant.call(self.variant, where, partial(traced, function), arguments)
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Yield a warning for each of the user's functions that has not run under any name."""
+        """Yield a warning for each of the user's functions that no run has called.
+
+        A function that is installed under several names needs a call under only one of them.
+        """
         replacements = self.variant.replacements
         for module, name in sorted(self.uncalled):
             function = replacements[module, name]

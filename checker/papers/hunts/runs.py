@@ -28,7 +28,7 @@ RunStep = tuple[str, str, str]
 
 
 def is_move(step: RunStep) -> bool:
-    """Return whether the step is a move of the environment, other than a loss or a repeat."""
+    """Return whether the step is an action of the environment, except a loss or retransmission."""
     return step[0] in MOVES
 
 

@@ -24,7 +24,8 @@ from roamcheck.spec.state import Send
 
 from .runs import RunStep
 
-# The state, by slot name. Nodes are wrapped; an empty queue or a false flag may be missing.
+# The state: a value for each node, queue and flag. A node's own state is held in a wrapper. An
+# empty queue or a false flag may be missing.
 Slots = dict[Any, Any]
 CACHED_STEPS = 1 << 13  # about the number of possible steps among 32 brokers
 COMPILED: dict[str, Callable[[ScenarioLayout, Channel], Iterator[Step]]] = {
@@ -222,7 +223,7 @@ class InPlace(StepExecution):
             self.dequeue(names[compiled.footprint.takes])
         for slot, value in effect.items():
             name = names[slot]
-            # These steps overwrite only nodes.
+            # Only the slots of nodes, whose names are strings, can have been overwritten.
             if isinstance(name, str) and value is not self.value(name):
                 self.values[name] = self.layout.wrap_node(name, value)
                 self.called[name] = None

@@ -1,9 +1,10 @@
 """Cheaply rule out violations of two routing properties, for all subscribers at once.
 
-Random runs check `arrow` and `routing-converged` often, and their predicates examine one subscriber
-at a time. Here a set of subscribers is a bit mask, so one operation compares them all. These tests
-only name suspects, and the predicate then decides. They must never clear a real violation; a test
-on deliberately broken protocols checks that.
+`arrow` says that both ends of a link agree on the way to a subscriber, and `routing-converged` that
+the routing tables are correct at quiescence. Random runs check both often, and their predicates
+examine one subscriber at a time. Here a set of subscribers is a bit mask, so one operation compares
+them all. These tests only name suspects, and the predicate then decides. They must never clear a
+real violation; a test on deliberately broken protocols checks that.
 """
 
 from __future__ import annotations

@@ -37,9 +37,10 @@ class Reaction(NamedTuple):
 
 
 class PremiseWarning(str):
-    """The text of a suspected violation of a premise. The check may still pass, with a warning.
+    """A message that a handler may break a premise. The check can still pass, with this warning.
 
-    This is no failure because release 0.6.0 passed such handlers, and may have been right.
+    A mere suspicion does not fail the check, since release 0.6.0 passed such handlers and may have
+    been right.
     """
 
     __slots__ = ()
@@ -136,7 +137,9 @@ class RecordingLayout(ScenarioLayout):
         return self.parties[id(own)]
 
     def marked(self, value: Any) -> Any:
-        """Return `value` with Numbers for the ints in fields that default to `counter()`."""
+        """Return `value` with a symbolic `Number` for each int in a field declared with
+        `counter()`.
+        """
         if self.ledger is None:
             return value
         if (text := identity(value)) not in self.markings:

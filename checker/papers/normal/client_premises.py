@@ -21,8 +21,9 @@ READS_FORMER = "depends on a subscriber's former broker"
 def reacts_so(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
     """Return whether `call`, a variation of a call from the search, gives the reaction `expected`.
 
-    The call is recorded, so that the tests of the other reductions run on it too. They would
-    otherwise miss the second half of `m.previous == i.me and m.t == 1000`.
+    The call is recorded, so that the other tests of handlers run on it too. For example, in
+    `m.previous == i.me and m.t == 1000`, the forbidden use of `m.t` runs only if `m.previous` is a
+    real broker.
     """
     try:
         return layout.record(*call)[1] == expected

@@ -1,10 +1,10 @@
 """Keep the search finite when a user's variant of a protocol has ever-growing counters.
 
-A field declared as `epoch: int = counter(0)` is renumbered after each step, as in any Python model.
-The default itself is a plain int, since `counter` runs at import. But the class remembers the
-field, and each int that a handler stores there becomes a symbolic `Number` of the same value. Until
-then the int acts as a constant. So the resolution needs a *floor*, up to which counters keep their
-real values and can be compared with constants.
+A field declared as `epoch: int = counter(0)` is renumbered to small values after each step. For
+that, each int that a handler stores in the field becomes a symbolic `Number` of the same value.
+
+The field's default stays a plain int, since `counter` runs at import, and so acts as a constant.
+Counters must be comparable with it. So they keep their real values up to a bound, the *floor*.
 """
 
 from __future__ import annotations

@@ -1,11 +1,12 @@
 """Recognize an endless loop of a protocol whose states repeat except for growing numbers.
 
 Two nodes may answer each other for ever, each time with the next sequence number. No state repeats,
-so an ordinary search for cycles finds nothing. But the steps can be repeated for ever if two things
-hold. The first and last state are equal once their numbers are made as small as their order allows.
-And the handlers on the way do not depend on the size of the numbers.
+so an ordinary search for cycles finds nothing. But the steps can be repeated for ever if:
 
-If counters that a user has added grow too, `can_grow` makes the proof.
+* the first and last state are equal once their numbers are made as small as their order allows;
+* and the handlers on the way do not depend on the size of the numbers.
+
+If counters that a user has added grow too, `can_grow` decides instead.
 """
 
 from __future__ import annotations

@@ -78,7 +78,10 @@ class EventTest:
         return None
 
     def has_witness(self, call: LocalCall, expected: Reaction) -> bool:
-        """Return whether other plain names, or added finished events, change the reaction."""
+        """Return whether the reaction changes if events are renamed, or finished events are added.
+
+        This uses real strings, not opaque events, so True means that a concrete example exists.
+        """
         own, event, arguments = call
         alias = self.alias
         if self.react(LocalCall(alias(own), event, alias(arguments))) != (*map(alias, expected),):
@@ -108,7 +111,8 @@ class EventTest:
             if result == expected() and usage.misuse is None:
                 if not self.layout.is_variant:
                     return None
-                # A set among the inputs allows lookups too: its events were hashed earlier.
+                # The handler may have looked up an event in a set or dict if it hashed one. An
+                # input that is a set counts too, since its events were hashed earlier.
                 may_look_up = usage.has_hashed or SET in identity(inputs)
                 return self.order_problem(run, result) or (
                     self.made_up_name(run) if may_look_up else None

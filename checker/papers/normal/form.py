@@ -1,8 +1,10 @@
-"""The rules that rewrite a state to its normal form, so that states which behave alike are equal.
+"""Rewrite a state to a *normal form*, so that the search merges states which behave alike.
 
-They close the gaps between numbers, and forget finished events and a subscriber's former broker.
-Each class's `marks` returns facts about one node or channel as bits. Its `rules` fire depending on
-which of those *marks* a state has.
+The rules close the gaps between sequence numbers (7 and 9 become 2 and 3). They also forget events
+that remain only in nodes' records, and the broker that a subscriber has left.
+
+In each class of rules, `marks` returns facts about one node or channel as bits, called *marks*. A
+state's marks decide which of the class's `rules` apply to it.
 """
 
 from __future__ import annotations
@@ -200,7 +202,9 @@ class EventRules:
         return found
 
     def needed_events(self, client: Subscriber | Publisher) -> dict[str, Sequence[str]]:
-        """Map each property in READS_RECORDS to the events that it still needs for this client."""
+        """Map each property in READS_RECORDS to the events that must stay in this client's
+        records.
+        """
         if isinstance(client, Publisher):
             return {
                 "no-phantom": [e for e in self.events if e not in client.published],

@@ -1,14 +1,13 @@
 """Test that handlers do not depend on the actual values of sequence numbers and frame numbers.
 
-To stay finite, the search closes the gaps between sequence numbers, and shifts the frame numbers of
-each link down together. So only the order of the former may matter, and only the differences of the
-latter. No step puts a number into a closed gap, so each state has one normal form, and the search
-can run on plain ints.
+To stay finite, the search closes the gaps between sequence numbers (7 and 9 become 2 and 3), so
+only their order may matter. It also shifts all numbers of the frames (packets) on a link down
+together, so only their differences may matter. No step puts a number into a closed gap, so the
+search itself can run on plain ints.
 
-Each handler call is then repeated with symbolic `Number`s. A Number is an int plus an unknown
-offset, which all Numbers on one *level* share. Each sequence number above 1 has its own level, and
-the frames of a link share one. The test fails if a handler asks something that depends on an
-offset.
+The test repeats each handler call with symbolic `Number`s: ints plus an unknown offset. It fails if
+the handler's behaviour depends on an offset. Numbers that share an offset are on one *level*. Each
+sequence number above 1 has its own level, and the frames of a link share one.
 """
 
 from __future__ import annotations
@@ -38,7 +37,9 @@ LINK_OPENS = ("opened", "link_up")
 
 
 class FixedLedger(Ledger):
-    """Records as refused each operation on a Number that needs more precision than `has` gives."""
+    """Watches the operations on Numbers, and records in `refused` those that need to know more
+    about a value than the fixed precision `has` allows.
+    """
 
     def __init__(self, has: Resolution) -> None:
         super().__init__(has)
@@ -226,7 +227,8 @@ def declared_numbers(value: Any, subscriber: str = "") -> list[tuple[Owner, int]
 def early_number(layout: ScenarioLayout, starts: Iterable[State]) -> str | None:
     """Return a problem if an initial state has a sequence number above its subscriber's `sent`.
 
-    The gap below that number would be closed, and the subscriber would reach it too soon.
+    `sent` counts the subscriber's messages. The search would close the gap between the two numbers,
+    so `sent` would reach the higher one too soon.
     """
     for state in starts:
         nodes: dict[Any, Any] = {name: state[layout.slot[name]] for name in layout.nodes}

@@ -159,8 +159,8 @@ class ObserverTests:
 def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
     """Return the arguments with each subscriber's sequence numbers above 1 renumbered 2, 3, ...
 
-    The search checks a state before renumbering it. A state with `sent == 3` satisfies `sent >= 3`,
-    but may be merged with a state that has a 2 there.
+    The property must give the same answer on these, since the search checks a state only before
+    renumbering it. For example, `sent >= 3` may hold before, but not once the 3 has become 2.
     """
     numbers: set[tuple[Owner, int]] = set()
 

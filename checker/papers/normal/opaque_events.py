@@ -151,7 +151,8 @@ class WatchedRecord(Opaque):
 class WatchedSet(WatchedRecord):
     """A stand-in for a record that is a frozenset.
 
-    The other operand of a set operation must be a plain collection, so it has no finished events.
+    A set operation with another watched record is refused, since the result could depend on the
+    finished events in both.
     """
 
     __slots__ = ()

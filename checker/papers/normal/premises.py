@@ -199,9 +199,10 @@ class Premises:
 
 
 def by_neighbour(reaction: Reaction) -> Reaction:
-    """Return the reaction with its sends to neighbouring brokers sorted by receiver.
+    """Sort the reaction's sends to neighbouring brokers by receiver, so that reactions can be
+    compared.
 
-    Other sends keep their order, since they may run the receiver's handler at once.
+    Other sends keep their order, which matters since they may run the receiver's handler at once.
     """
     neighbours = getattr(reaction.own, "neighbours", ())
     sends = sorted(reaction.sends, key=lambda send: send[0] if send[0] in neighbours else "")

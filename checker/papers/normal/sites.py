@@ -83,7 +83,7 @@ def is_logging(frame: FrameType) -> bool:
 
 
 def passes_text_on(frame: FrameType) -> bool:
-    """Return whether a frame may be describing a whole message or state for its caller."""
+    """Return whether a frame may be formatting a whole message or state as text for its caller."""
     if is_for_display(frame.f_code):
         return True
     is_spec = frame.f_globals.get("__name__", "").startswith("roamcheck.spec.")
@@ -147,7 +147,8 @@ class UseSite:
             node = self.parents[loop] if isinstance(loop, ast.comprehension) else loop
         match node, self.parents[node]:
             case ast.For(ast.Name(x), body=[ast.If(test, orelse=[]) as body]), _:
-                # After the loop, its variable would hold the last event.
+                # The loop's variable must not be read elsewhere, where it would reveal the last
+                # event.
                 is_local = {*self.reads(x, node)} <= {*ast.walk(body)}
                 return is_local and compares(test, x, ast.Eq)
             case ast.GeneratorExp(test, [ast.comprehension(ast.Name(x), ifs=[])]), ast.Call(f):

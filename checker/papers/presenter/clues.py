@@ -124,9 +124,9 @@ class ScenarioInvestigation(Investigation):
         return [*self.brokers, self.values["subscriber"]]
 
     def is_ghost(self, node: str, path: Path) -> bool:
-        """Return whether `path` is a subscriber's built-in field, which holds no copy of an event.
+        """Return whether `path` is a built-in field of a subscriber, such as the events it is owed.
 
-        Such fields only list events, such as those that the subscriber is owed.
+        Such a field only names events, so an entry there does not count as a copy of the event.
         """
         return node not in self.brokers and path[0][1:] in Subscriber.__dataclass_fields__
 

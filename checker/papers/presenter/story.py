@@ -72,7 +72,7 @@ def with_place(step: TraceStep) -> str:
         overlay = step.before[0]
         assert isinstance(overlay, Overlay)
         broker = BrokerId(step.arguments["broker"])
-        # A broker that has lost its parent moves from nowhere.
+        # Name the old parent, unless the broker has already lost it.
         if (parent := overlay.follows(broker)) is not None:
             return f"{broker} migrates from {parent} to {step.arguments['to']}"
     client = acting_client(step)

@@ -107,8 +107,7 @@ class LinkEnd(NamedTuple):
 
 
 def link_end(i: ArrowBroker, z: BrokerId) -> LinkEnd:
-    """Abstract broker `i` on its link to neighbour `z`: whether it routes to subscriber s1 over
-    that link, has any next hop or sequence number for s1, and its role on the link.
+    """Return the abstract state of broker `i`'s end of its link to neighbour `z`.
 
     s1 is the one subscriber that the proof tracks. Its sequence number is 0 while it is unknown.
     """
@@ -179,13 +178,12 @@ def violated_link_conjunct(i: LinkEnd, y: LinkEnd, outgoing: str, incoming: str)
 
 
 def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: str) -> str | None:
-    """Return the violated conjunct if a link end knows less about subscriber s than its route and
-    the messages from `sender` to `receiver` require.
+    """Check that the link's ends know enough about subscriber s. Return a violated conjunct, or
+    None.
 
-    `in_flight` has a letter per message, oldest first: T is a route reversal (TURN), C and O are
-    greetings (BMIG) that list s, and c and d carry other data on s. An end `knows` s if it has a
-    sequence number for s, has `heard` of s if it has a next hop for s, and `points` if that next
-    hop is this link.
+    What they must know depends on their routes, and on the messages `in_flight` from `sender` to
+    `receiver`. Each is one letter, oldest first: T reverses the route, C and O are greetings that
+    list s, and c and d carry other data on s. See `LinkEnd` for `knows`, `heard` and `points`.
     """
     if not sender.knows and any(code in "cdCO" for code in in_flight):
         return "a broker that sends data on s knows s"

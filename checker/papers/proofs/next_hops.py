@@ -62,8 +62,10 @@ def outranks_or_equals(leader: BrokerId, other: BrokerId) -> bool:
 
 
 def round_violation(timed: TimedMember, now: int) -> str | None:
-    """Return the violated conjunct unless a broker's newest heartbeat round plus its missed rounds
-    equals the current round `now`. A leader's round need only be at most `now`.
+    """Check a broker's count of heartbeat rounds. Return the violated conjunct, or None.
+
+    Its newest round plus its missed rounds must equal the current round, `now`. A leader's round
+    need only be at most `now`.
     """
     member = timed.member
     is_consistent = (

@@ -333,16 +333,15 @@ def why_not_applicable(name: str, protocol: Protocol) -> str | None:
         return f"the proof does not model the extra broker state of {protocol.name}"
     if name in PROPERTIES:
         return not_applicable(PROPERTIES[name], protocol)
-    # The one provable property outside the registry says that timestamps never decrease.
+    # Only MONOTONE (timestamps never decrease) is provable but not in PROPERTIES.
     return None if protocol.timestamps else f"{protocol.name} keeps no timestamps"
 
 
 def why_readings_unsupported(name: str, readings: Readings) -> str | None:
-    """Return why the proof of property `name` does not cover `readings` (interpretations of
-    ambiguous pseudocode, and protocol options), or None if it does.
+    """Return why the proof of property `name` does not cover `readings`, or None if it does.
 
-    The proofs of `mft-pubsub-r` model plain links, without the optional layers against message
-    loss, `acknowledged_links` and `custody`.
+    `readings` also holds protocol options. The proofs of `mft-pubsub-r` do not model the options
+    against message loss, `acknowledged_links` and `custody`.
     """
     # No proof models other ways of matching events or of replaying missed ones.
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
@@ -432,8 +431,9 @@ def select_protocols(names: Sequence[str], mutant: str | None) -> list[str | Var
 
 
 def select_readings(label: str, values: Mapping[str, str], protocol: str) -> tuple[Readings, str]:
-    """Return the readings (interpretations of ambiguous pseudocode) and their label: the preset
-    `label`, overridden by the protocol's published choices and then by `values`. Raises UsageError.
+    """Return the readings to use, and their label. Raises UsageError.
+
+    The preset `label` is overridden by the protocol's published choices, and then by `values`.
     """
     if label not in NAMED_SETS:
         raise UsageError(f"unknown set of readings {label!r}; choose from {', '.join(NAMED_SETS)}")

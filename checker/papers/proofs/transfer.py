@@ -45,7 +45,7 @@ class UnboundedProof:
 
 
 def why_outside_assumptions(readings: Readings) -> str | None:
-    """Return why the chosen protocol options allow what the abstract protocol lacks, or None."""
+    """Return why the abstract protocol does not cover the options in `readings`, or None."""
     if readings.old_link != "falls":
         return "the proof needs the reading old-link=falls"
     return None

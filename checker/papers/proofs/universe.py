@@ -185,7 +185,9 @@ class TrackedReadings:
 
 @dataclass(frozen=True)
 class LocalStep:
-    """A step seen from one broker: `focus` has an arbitrary state and the others are empty."""
+    """A step to check, in which broker `focus` has an arbitrary state and other brokers are
+    empty.
+    """
 
     step: Step
     focus: BrokerId | None
@@ -638,7 +640,7 @@ class Universe:
         def stamped(s: SubscriberId, prefix: str) -> Stamped:
             return Stamped(s, *self._timestamp(s, f"{prefix}({s})", oracle, minimum=1))
 
-        # Under the variants of the assumptions, s2 is in neither list (see SCOPE).
+        # With non-default network assumptions, s2 is in neither list (see SCOPE).
         placements = _BMIG_LISTS[:4] if self.assumptions else _BMIG_LISTS
         lists_of = dict(zip(SUBSCRIBERS, oracle.pick(placements), strict=True))
         children = [stamped(s, "C") for s, lists in lists_of.items() if "C" in lists]

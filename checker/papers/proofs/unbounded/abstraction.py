@@ -149,7 +149,8 @@ class View:
         yield from (Fact("link", (i, z)) for z in broker.neighbours)
         yield Fact("attached", i, s in broker.subscribers)
         yield Fact("queued", i, broker.queue(s).count(self.event))
-        # On an instant link, the broker itself holds what it has sent since s left unnoticed.
+        # If client links deliver instantly, they have no channel. The broker itself then holds what
+        # it has sent to s since s left unnoticed.
         yield Fact("last_hop", i, self.copies(s, broker.in_flight_to(s)))
         yield Fact("arrival", i, broker.arrival(s))
         hop = broker.direction(s)
@@ -276,9 +277,10 @@ class View:
     # ---- conclusions -----------------------------------------------------------------------------
 
     def why_not_at_rest(self, state: State, vector: real.State) -> str | None:
-        """Return how `state`, the abstraction of the quiescent state `vector`, fails to match it.
+        """Check `state`, the abstraction of the real quiescent state `vector`. Return a problem, or
+        None.
 
-        Return None if `state` is quiescent too, and has the subscriber attached if `vector` does.
+        `state` must be quiescent too, and must have the subscriber attached if `vector` does.
         """
         for step, brokers in protocol.pending(state):
             call = AbstractStep(step, brokers)

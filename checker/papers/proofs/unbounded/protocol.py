@@ -74,7 +74,10 @@ def cut(state: State, i: Node, z: Node) -> None:
 
 
 def has_bmig(state: State, z: Node, i: Node) -> bool:
-    """Return whether a BMIG is in flight from z to i. Nothing overtakes it."""
+    """Return whether a BMIG, a new link's first message, is in flight from z to i.
+
+    No message overtakes a BMIG.
+    """
     return state.bmig_c[z, i] or state.bmig_o[z, i]
 
 

@@ -242,7 +242,7 @@ def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> l
         for call in calls:  # the optional `publish` runs too, since the stored filter matches
             call.step.effect(expected, *call.brokers)
         found = abstract_state(BROKERS, after)
-        # Ignore these two values, which other nodes hold in the real protocol.
+        # Ignore these two values: in the real protocol they belong to nodes other than this broker.
         found.is_published = expected.is_published
         found.link[STRANGER, ME] = expected.link[STRANGER, ME]
         if found != expected:

@@ -118,9 +118,9 @@ class Work:
 def turn_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
     """Return the rank of the TURN from x to y, which falls whenever a broker passes it on.
 
-    Usually the TURN moves on, and fewer brokers are ahead. The subscriber's broker may instead send
-    it back with its own number. Then the number is newer, or the TURN has passed its number's
-    owner.
+    Usually the TURN moves on, and fewer brokers are ahead of it. The subscriber's broker may
+    instead send it back with its own sequence number. Then either the number is newer, or the
+    broker at which the subscriber attached with that number (its `owner`) is no longer ahead.
     """
     t = state.turn_number[x, y]
     is_homeward = frame.is_ahead[x, y, frame.owner[t]]
@@ -205,7 +205,11 @@ class Items:
 
 
 def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
-    """Return the formula: an item of `taken` is removed, and outranks all growth in `anywhere`."""
+    """Return the formula which says that a step lowers the measure.
+
+    The step must remove an item of `taken`. Each item of `anywhere` that it adds or raises must
+    rank below a removed item.
+    """
     removals = [(items.count < items.old_count, items) for items in taken]
     claims = [z3.Or([is_removed for is_removed, _ in removals])]
     for items in anywhere:

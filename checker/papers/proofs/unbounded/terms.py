@@ -85,7 +85,8 @@ class _Path:
         simplified = z3.simplify(condition)
         if z3.is_true(simplified) or z3.is_false(simplified):
             return bool(z3.is_true(simplified))
-        # Answer a repeated test as before. `a and b` returns a false `a`, which is tested again.
+        # Give a repeated test its earlier answer. For example, `if a and b` may test a false `a`
+        # twice: once for `and`, and once for `if`.
         for earlier, choice in zip(self.tested, self.choices, strict=False):
             if earlier.eq(simplified):
                 return choice

@@ -159,7 +159,7 @@ class Router:
         events, tries = pending.get(packet.to, ((), 0))
         pending[packet.to] = (*events, packet.event), tries
         buffered = replace(self, waiting=tuple((to, *rest) for to, rest in sorted(pending.items())))
-        # After any attempt, a discovery is already under way.
+        # If `tries` is positive, a discovery is already under way, so do not start another.
         return (buffered, ()) if tries else buffered.asks(packet.to)
 
     def uses(self, to: str) -> Router:

@@ -1,8 +1,8 @@
 """An AODV router that follows RFC 3561 more closely, for comparison in the radio simulation.
 
 It adds two rules to `aodv.Router`: a node learns a route to each neighbour that sends it a request
-or reply (section 6.5), and limits its rate of requests (section 6.3). Both rules add timers. In
-`aodv.Router` itself, they would multiply the states and invalidate stored traces.
+or reply (section 6.5), and limits its rate of requests (section 6.3). They are kept out of
+`aodv.Router` because their timers would multiply the states to check, and invalidate stored traces.
 """
 
 from __future__ import annotations
@@ -58,7 +58,11 @@ class RfcRouter(Router):
         return self if renewed == route else self.with_route(sender, renewed)
 
     def learns(self, to: str, new: Route) -> Router:
-        """Adopt a better route. It counts as used, so that it outlives a running lifetime timer."""
+        """Adopt route `new` if it beats the stored one.
+
+        The route is marked as used, so that the old route's timer, if still running, does not
+        expire it.
+        """
         router = super().learns(to, new._replace(used=True))
         assert isinstance(router, RfcRouter)
         return self if router is self else router.without_direct(to)

@@ -1,7 +1,7 @@
 """Parse and evaluate the filters with which subscribers select events by their content.
 
-The papers leave the form of a filter open (TR19 section 2). Here it is a conjunction of constraints
-on an event's attributes. The empty filter matches every event. In TOML:
+The papers leave the form of a filter open (section 2 of the 2019 report). Here it is a conjunction
+of constraints on an event's attributes. The empty filter matches every event. In TOML:
 
     hot = { topic = "t6", value = { ge = 30, lt = 50 } }
 
@@ -229,10 +229,10 @@ def _satisfiable(constraints: Sequence[Constraint]) -> bool:
 def _samples(constraints: Sequence[Constraint]) -> Iterator[tuple[str, Any]]:
     """Yield sample (kind, value) pairs, of which one satisfies the constraints if any value does.
 
-    The constraints must not use `=` or `in`. One number between two adjacent constants stands for
-    all numbers there. The satisfying strings form an interval, minus finitely many points, that
-    starts at a constant or at "". Strings are tuples of code points here, so appending -1 gives a
-    value just above a string.
+    The constraints must not use `=` or `in`. For numbers, it suffices to try the constants, one
+    number between each two, and one beyond each end. For strings, it suffices to try "", the
+    constants, and a value just above each of those. Strings are tuples of code points here, and
+    appending -1 gives that value.
     """
     yield from (("b", True), ("b", False))
     constants = [constant for c in constraints for constant in c.constants()]

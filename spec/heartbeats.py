@@ -1,10 +1,10 @@
 """Elect a leader among the brokers and build their spanning tree, by flooding heartbeats.
 
-The papers describe this tree, the overlay, without pseudocode (TR19 and WN23 section 4, RP16
-section 3.3). A leader floods one heartbeat in each numbered round. A broker that receives a new
-round makes the sender its next hop and forwards the heartbeat. After too many missed rounds, a
-broker declares itself leader. Between two leaders, the smaller name wins. A reading is a named
-interpretation of an unclear passage.
+The papers describe this tree, the overlay, without pseudocode (section 4 of the 2019 and 2023
+papers, section 3.3 of the 2016 paper). A leader floods one heartbeat in each numbered round. A
+broker that receives a new round makes the sender its next hop and forwards the heartbeat. After too
+many missed rounds, a broker declares itself leader. Between two leaders, the smaller name wins.
+Options called readings settle what the papers leave unclear.
 
 Only the order and age of rounds matter. So the current round, `now`, may either grow, or stay fixed
 while all stored round numbers decrease.
@@ -152,13 +152,16 @@ class Station:
         return after, [*closes, *((b, beat) for b in self.hears)]
 
     def receive(self, sender: str, beat: Heartbeat | Senior) -> Any:
-        """Accept or drop a heartbeat, or defer it until the current next hop is late.
+        """Accept a heartbeat, drop it (None), or defer it (LATER).
 
-        Accepting makes `sender` the next hop and forwards the heartbeat. Dropping returns None.
-        `gone` is the leader that last timed out, and how far `now` is ahead of its rounds.
+        Accepting makes `sender` the next hop and forwards the heartbeat. With next-hop = patient,
+        another neighbour's heartbeat is deferred while the current next hop is in range and has
+        missed no round.
         """
         i = self.member
-        # Each leader numbers its own rounds, so estimate the current round of this leader.
+        # Each leader numbers its own rounds, so estimate the current round of the heartbeat's
+        # leader. `gone` holds the leader that last timed out, and how far `now` is ahead of its
+        # rounds.
         if beat.leader == self.gone[0]:
             newest = self.now - self.gone[1]
         elif beat.leader == i.leader:
@@ -213,7 +216,10 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return all next hops, packed as a Violation, to check that they eventually stop changing."""
+    """Return every broker's next hop, so that the checker can test that they stop changing.
+
+    The `Violation` only carries the values; it does not mean that anything has failed.
+    """
     return Violation(
         "next hops stay as they are from some point on",
         tuple((i.me, i.hop or "leads") for i in members),

@@ -1,9 +1,9 @@
 """The messages that brokers and clients exchange in the publish/subscribe protocols.
 
-They follow the papers (TR19 Tables 1–4, RP16 Table 1), plus our repaired protocol, mft-pubsub-r.
-`s` is a subscriber, `f` a filter and `e` an event. `t` is a subscriber's sequence number and `h` a
-hop count, both 0 in protocols without timestamps. Class and field names are stored in traces and
-must not change.
+They come from a 2019 report (TR19, Tables 1–4), a 2016 paper (RP16, Table 1) and our repaired
+protocol, mft-pubsub-r. `s` is a subscriber, `f` a filter and `e` an event. `t` is a subscriber's
+sequence number and `h` a hop count, both 0 in protocols without timestamps. Class and field names
+are stored in traces and must not change.
 """
 
 from __future__ import annotations
@@ -164,7 +164,7 @@ class Bquery:
 
 @dataclass(frozen=True, slots=True)
 class Bsub:
-    """BSUB: all filters of s, with the timestamp that the first sender had for it."""
+    """BSUB: all filters of s, with the timestamp for s at the broker that created the message."""
 
     subscriber: SubscriberId
     filters: tuple[FilterId, ...]  # S_j
@@ -181,9 +181,10 @@ class Numbered(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SubSince:
-    """SUB between mft-pubsub-r brokers: adding f to version `base` of s's filters gives version t.
+    """A subscription that one mft-pubsub-r broker forwards to another (SUB).
 
-    A `base` of 0 also tells the receiver that s is reached through the sender.
+    Adding f to version `base` of s's filters gives version t. A `base` of 0 also tells the receiver
+    that s is reached through the sender.
     """
 
     filter: FilterId
@@ -194,9 +195,10 @@ class SubSince:
 
 @dataclass(frozen=True, slots=True)
 class UnsSince:
-    """UNS between mft-pubsub-r brokers: version `base` of s's filters, without f, is version t.
+    """An unsubscription that one mft-pubsub-r broker forwards to another (UNS).
 
-    A `base` of 0 also tells the receiver that s is reached through the sender.
+    Removing f from version `base` of s's filters gives version t. A `base` of 0 also tells the
+    receiver that s is reached through the sender.
     """
 
     filter: FilterId
@@ -215,9 +217,10 @@ class Turn:
 
 @dataclass(frozen=True, slots=True)
 class BmigOnce:
-    """BMIG of mft-pubsub-r: the sender's subscribers with a route (C) and without one (O).
+    """BMIG of mft-pubsub-r: the first message of a broker that has opened a link.
 
-    Each is listed with the version of its filters.
+    It lists the subscribers to which the sender has a route (C) and has none (O), each with the
+    version of its filters.
     """
 
     children: tuple[Numbered, ...]  # C
@@ -277,14 +280,14 @@ class Earlier:
 
 @dataclass(frozen=True, slots=True)
 class Got:
-    """GOT: a subscriber acknowledges e (custody layer)."""
+    """GOT: a subscriber tells its broker that it has received e."""
 
     event: EventId
 
 
 @dataclass(frozen=True, slots=True)
 class Done:
-    """DONE: s has received e, so upstream brokers may discard it (custody layer)."""
+    """DONE: s has received e, so the brokers that forwarded e may discard their copies."""
 
     event: EventId
     subscriber: SubscriberId

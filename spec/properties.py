@@ -51,7 +51,7 @@ class PropertyInfo:
     name: str
     scope: str  # where it is evaluated; one of the constants below
     description: str
-    source: str  # the passage that motivates the property, though few state it
+    source: str  # the passage in the papers that motivates the property; few state it outright
     required: bool = True  # affects the exit code even if not selected by name
     violation_persists: bool = False  # no later state satisfies it again
     needs_timestamps: bool = False
@@ -59,7 +59,8 @@ class PropertyInfo:
     needs_names: bool = False  # routing entries must name their subscriber
     needs_hops: bool = False  # timestamps must include hop counts
     only: str | None = None  # the only protocol that it applies to
-    # The property applies only if this option of `readings.py` has its second value.
+    # An option in `readings.py`. The property applies only if that option is set to its first
+    # alternative to the published behaviour.
     reading: str | None = None
 
 

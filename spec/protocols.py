@@ -1,7 +1,8 @@
 """The registry of bundled protocols: their message handlers, supported moves and features.
 
-A move is an action of the environment, such as a client detaching. A variant is a bundled protocol
-with a user's changes. A reading is a named interpretation of an unclear passage in a paper.
+A protocol here is a way to route published events through a tree of brokers. A move is an action of
+the environment, such as a client detaching. A variant is a bundled protocol with a user's changes.
+Options called readings settle what a protocol's paper leaves unclear.
 """
 
 from __future__ import annotations
@@ -143,7 +144,8 @@ class Protocol:
     returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
     # handlers for the messages of optional layers
     layers: Mapping[type, str] = field(default_factory=dict)
-    # Whether a broker may migrate when a merge merely makes its child its parent (reading reroot).
+    # Whether a broker may run the migration algorithm when two trees merge and its child becomes
+    # its parent. The reading reroot must ask for that too.
     reroot_migrates: bool = True
     # Only variants set the remaining fields.
     returns: Mapping[type, str] = field(default_factory=dict)  # handlers for undelivered events
@@ -166,7 +168,7 @@ class Protocol:
         return isinstance(message, EVENT_MESSAGES) or type(message) in self.returns
 
     def printed(self) -> dict[str, str]:
-        """Return the pseudocode options (readings) where this paper differs from the default."""
+        """Return the readings that must differ from the default to follow this protocol's paper."""
         return {"flush": "spin"} if self.spins else {}
 
 
@@ -379,7 +381,8 @@ class Behaviour:
     timestamp_replay: ModuleType
     returns: dict[type, Handler]
     subscriber_handlers: dict[type, Any]
-    # A variant supplies its own `change`, `accept` and `held`, since it may override methods.
+    # A variant may override the methods of brokers and subscribers, so it supplies its own
+    # `change`, `accept` and `held`.
     change: Callable[..., Broker] = call_method  # calls a method that creates or relinks a broker
     accept: Callable[[Subscriber, EventId], Subscriber] = with_received
     held: Callable[[Broker, SubscriberId], tuple[EventId, ...]] = held_events
@@ -401,7 +404,7 @@ class VariantModules(dict[str, ModuleType]):
     definition: Protocol | None = None
 
     def supervised(self, acts: Behaviour) -> Behaviour:
-        """Return `acts`. A subclass wraps the handlers in checks of the user's code."""
+        """Return the handlers `acts` unchanged. A subclass wraps them to check the user's code."""
         return acts
 
 

@@ -74,7 +74,9 @@ class Family:
 
     @property
     def in_custody(self) -> bool:
-        """Whether the custody layer is enabled, in which subscribers acknowledge events."""
+        """Whether brokers keep each event until its subscriber acknowledges it (the custody
+        layer).
+        """
         return self.rules.readings.custody == "on"
 
     @property
@@ -268,10 +270,10 @@ class BrokerNode(Party[Broker]):
         return self.with_own(self.own.with_line(other, line))  # type: ignore[attr-defined]
 
     def answer(self, own: Broker, sends: Sends = ()) -> tuple[Self, Sends]:
-        """Return (node, sends) for the new state `own`, holding sends to departed subscribers.
+        """Build a handler's (node, sends) result for the new local state `own`.
 
-        `own.unreached` lists the subscribers that have left without the broker noticing. Messages
-        to them are stored there, as if in flight.
+        A message to a subscriber that has left unnoticed is not sent. It is stored in
+        `own.unreached`, as if in flight.
         """
         for departed, _ in own.unreached:
             lost = [send for send in sends if not isinstance(send, Note) and send[0] == departed]
@@ -345,8 +347,9 @@ class BrokerNode(Party[Broker]):
         return self.answer(*migrate(i, instead_of, other, self.family.rules))
 
     def link_down(self, other: str) -> tuple[Self, Sends]:
-        """Remove the link, and send its undelivered messages again so that they bounce to
-        `returned`.
+        """Remove the link to `other`, and send the undelivered messages to `other` again.
+
+        The link is down, so the network hands them back to `returned`.
         """
         # Take the undelivered messages from the first source that applies: events that subscribers
         # have not acknowledged, unacknowledged frames, or messages sent after a client had left.
@@ -430,8 +433,9 @@ class SubscriberNode(Client[Subscriber]):
         return self.answer(turn.subscriber, [(turn.subscriber.broker, m) for m in turn.sends])
 
     def receive(self, sender: str | None, message: Any) -> Any:
-        """Handle a message, or a `Wish` to (un)subscribe. A wish that would change nothing
-        waits.
+        """Handle a message, or the application's request (`Wish`) to subscribe or unsubscribe.
+
+        A request that would change nothing is deferred.
         """
         if not isinstance(message, Wish):
             return super().receive(sender, message)
@@ -473,10 +477,10 @@ class SubscriberNode(Client[Subscriber]):
         return self.hung_up(self.family.acts.clients.detach(self.own))
 
     def noted(self, word: object) -> Self:
-        """Apply the note `word`: an event is now owed to this subscriber, or has arrived.
+        """Record that an event must reach this subscriber (`Owed`), or has reached it (`Received`).
 
-        An `Owed` event counts only if a current filter matches it, and is in `via` if that is
-        given. A `LayeredSubscriber` ignores a second arrival of an event.
+        An event is owed only if one of the subscriber's current filters matches it. If the note has
+        `via`, that filter must be listed there. A `LayeredSubscriber` ignores duplicate arrivals.
         """
         s = self.own
         match word:

@@ -26,8 +26,8 @@ class Reading:
     amended: str | None = None  # the corrected value, or None if the printed value stands
     # the protocols that it applies to, or HEARTBEATS; empty for all protocols
     only: tuple[str, ...] = ()
-    # Whether traces omit this reading at its printed value. Readings newer than the traces' format
-    # do.
+    # Whether traces omit this reading if it has its printed value. This is set for readings that
+    # were added after the trace format.
     omit_if_printed: bool = False
 
     @property

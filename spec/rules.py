@@ -60,4 +60,4 @@ def neighbour_towards(
 
 
 class EndlessStep(Exception):
-    """Raised in place of an endless loop: the journal paper's replay to a link that is down."""
+    """Raised where the 2023 paper would loop forever, replaying events over a link that is down."""

@@ -74,8 +74,8 @@ class Broker:
     routing: SortedSet[Entry] = ()  # R_i
     timestamps: tuple[tuple[SubscriberId, Timestamp], ...] = ()  # T_i, where known
     queues: tuple[tuple[SubscriberId, tuple[EventId, ...]], ...] = ()  # Q_i, where not empty
-    # Ghost variable for instantaneous client links: the messages in flight to subscribers that have
-    # left without b_i noticing.
+    # The messages in flight to subscribers that have left without this broker noticing. This ghost
+    # field is used only if client links deliver instantly.
     unreached: tuple[tuple[SubscriberId, tuple[Message, ...]], ...] = field(
         default=(), metadata={"omit_if_empty": True}
     )
@@ -99,9 +99,7 @@ class Broker:
         timestamps: tuple[tuple[SubscriberId, Timestamp], ...],
         next_hops: Mapping[SubscriberId, Interface],
     ) -> Self:
-        """Return this new broker with the tables that it has once the initial subscriptions
-        arrive.
-        """
+        """Return this new broker with its tables filled in for the initial subscriptions."""
         return replace(self, routing=routing, timestamps=timestamps)
 
     def is_up(self, z: Interface) -> bool:
@@ -263,8 +261,8 @@ class Subscriber:
     published: EventRecord[EventId] = field(default=(), kw_only=True, metadata=ADDED)
     # under replay = since-timestamp: the timestamp of the last event received
     last_timestamp: int = field(default=0, kw_only=True, metadata=ADDED)
-    # The (field, value) pairs that a user's handlers have written over the fields above. Only those
-    # handlers see them, so the properties still read the true values.
+    # The values that a user's handlers have assigned to the fields above, as (field, value). They
+    # are kept apart, so that those handlers see them but the properties read the true values.
     overwritten: tuple[tuple[str, Any], ...] = field(default=(), kw_only=True, metadata=ADDED)
     # the events passed to `accepted` during the current call of a user's handler
     just_accepted: tuple[EventId, ...] = field(default=(), kw_only=True, metadata=ADDED)

@@ -48,8 +48,10 @@ class CauseFinder:
         counterexample: Counterexample,
         printed: bool = True,
     ) -> Cause:
-        """Return the signature by which violations of property `name` are grouped: the failed
-        conjunct and the pseudocode lines executed. `printed=False` omits the lines, for mutants.
+        """Return the key that groups this counterexample of property `name` with similar ones.
+
+        The key has the part of the property that failed, and the pseudocode lines that ran.
+        `printed=False` omits the lines, for protocols with a deliberate bug.
         """
         if not printed:
             return Cause(config.protocol_name, name, counterexample.violation.conjunct, ())
@@ -73,7 +75,8 @@ class CauseFinder:
         protocol = config.variant or config.protocol  # a variant is compared by identity
         step_key = protocol, config.readings, config.assume, step.action, step.arguments
         context = step_input(step, state)
-        # A step depends only on the message that it consumes and the slots that it reads.
+        # The cache key: a step's lines depend only on the message that it consumes and the parts of
+        # the state that it reads.
         key = (*step_key, context.head, *context.values())
         lines = self.cache.get(key)
         if lines is None:

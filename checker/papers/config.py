@@ -230,7 +230,7 @@ def _with_period_limit(
     overlay = scenario.overlay
     assert overlay is not None
     limit = overlay.periods if periods is None else periods
-    if limit is None:  # hop counts may grow as long as next hops change
+    if limit is None:  # hop counts, and so the states, may keep growing while next hops change
         is_unbounded = protocol.timestamps and protocol.hops and readings.next_hop == "first"
         limit = DEFAULT_PERIODS if is_unbounded and has_ring(scenario) else 0
     return replace(scenario, overlay=replace(overlay, periods=limit))
@@ -246,8 +246,7 @@ def select_properties(
     """Return the names of the properties to check, in the order of `PROPERTIES`.
 
     Empty `properties` selects all that are available. Raises UsageError if a requested property is
-    not available. A property may be restricted to one protocol (`only`), or may need a reading to
-    have its first alternative value (`reading`).
+    unknown, belongs to another protocol, or needs a reading that is not selected.
     """
     own = () if variant is None else tuple(each.name for each in variant.definition.properties)
     for requested in properties:
@@ -324,8 +323,8 @@ def overlay_only(scenario: Scenario) -> Scenario:
 def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
     """Return whether `reading` is set to its first alternative to the published behaviour.
 
-    The setting may come from `values` or from a single move of the scenario. The result is also
-    True if `reading` is None.
+    Some properties apply only then. The setting may come from `values` or from one move of the
+    scenario. A `reading` of None, for a property that needs none, gives True.
     """
     # KNOWN_READINGS lists the values of each option, with the first alternative at index 1.
     if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:

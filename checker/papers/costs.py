@@ -6,9 +6,9 @@ their *items*: the messages in flight, and the published events that brokers sto
 a path of states, and a causal chain is a path of items. A cost is unbounded if a cycle of positive
 weight is reachable.
 
-Events are followed by taint tracking (`TaggedEvent`), so this module need not know how brokers
-handle them. A message without an event is caused by the message that its sender has just received.
-If the sender received nothing, the message starts a chain.
+Each event is tagged with the item that holds it (`TaggedEvent`), so this module need not know how
+brokers handle them. A message without an event is caused by the message that its sender has just
+received. If the sender received nothing, the message starts a chain.
 """
 
 from __future__ import annotations
@@ -186,8 +186,9 @@ class CausalGraph:
         return events
 
     def tagged_state(self, row: Row, first_node: int) -> State:
-        """Decode the state vector `row`, giving its stored events and in-flight messages graph node
-        numbers from `first_node` on.
+        """Return the state that `row` encodes, with a graph node for each stored event and message.
+
+        The nodes are numbered from `first_node` on.
         """
         state = self.search.state(row)
         numbers = count(first_node)
@@ -213,10 +214,10 @@ class CausalGraph:
     def step_edges(
         self, step_index: int, state: State, row: Row, target_offset: int
     ) -> Iterator[tuple[int, int, int]]:
-        """Yield (source, target, weight) for a transition from `state` to `row`.
+        """Yield the graph edges of one step from `state`, as (source, target, weight).
 
-        The successor's nodes start at `target_offset`. Source 0 stands for the node of `state`
-        itself.
+        `row` encodes the next state, whose graph nodes start at `target_offset`. Source 0 stands
+        for the node of `state` itself.
         """
         step = self.search.model.steps[step_index]
         takes = step.footprint.takes
@@ -242,9 +243,9 @@ class CausalGraph:
                 # A message counts as sent if it is new, or is the consumed one being forwarded.
                 if slot in self.channels and previous in (0, head):
                     sent += 1
-                # Find the item's cause. An event is tagged with the node that held it. A message
-                # without an event stems from its own node before the step, or else from the
-                # delivered message.
+                # Find the node that caused the item. For an event, that is the node in its tag. For
+                # any other message, it is the message's own node before the step or, if the message
+                # is new, the node of the delivered message.
                 event = item if slot in self.brokers else self.event_of(item)
                 if event is not None:
                     source = getattr(event, "node", 0)

@@ -1,7 +1,7 @@
 """Recognize traces that were recorded before a bug fix in the AODV router.
 
-A trace of release 0.1.0 (commit c5a61bd) may no longer replay. If the old behaviour reproduces the
-mismatching step, the fix explains the mismatch.
+A trace of release 0.1.0 (commit c5a61bd) may no longer replay. The step that differs is then run
+again with the old router. If that gives the recorded state, the fix is the cause.
 """
 
 from __future__ import annotations

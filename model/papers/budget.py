@@ -57,8 +57,8 @@ class ScenarioBudget:
     def spent(self, losses_left: str) -> bool:
         """Return whether the environment has used up every budget that it must use.
 
-        Premature timeouts and periods are always optional. So are losses, unless the reading
-        losses-left is "not-spent": an execution with fewer losses than allowed is still complete.
+        The budgets of early retransmissions and heartbeat periods may always be left unused. So may
+        those of losses, unless `losses_left` is "not-spent".
         """
         optional = () if losses_left == "not-spent" else ("losses", *HEARTBEAT_BUDGETS)
         unspent = (name for name, n in self.left if n and not name.startswith(JOIN_OF))
@@ -80,11 +80,12 @@ class MoveCost:
     def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid.
 
-        A cost with neither `move` nor `free_budget` attaches a subscriber. That is free after a
-        detach that was paid for. A first attach costs one "join". One cost covers both cases,
-        because a trace names a step only by its action and arguments.
+        If neither `move` nor `free_budget` is set, the move attaches a subscriber. Its first attach
+        costs one "join", and an attach after a paid detach costs nothing. Both cases share one
+        `MoveCost`, because a trace could not tell two such steps apart.
         """
-        # A reason states the unmet condition. It is `permanent` if no later state can meet it.
+        # The text of a `Disabled` is the precondition that does not hold. `permanent` means that it
+        # never will.
         if self.move:
             if self.move in budget.fired:
                 return Disabled(f"{self.move} has not fired yet", permanent=True)

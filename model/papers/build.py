@@ -1,8 +1,8 @@
 """Build the `Model` that the checker searches, from a scenario for a published protocol.
 
 Its steps deliver or lose messages, detect link failures, and make the scenario's moves. A slot is
-one part of the state, such as a node or a channel. The overlay is the tree of brokers. A disabled
-step states the condition that it lacks.
+one part of the state, such as a node or a channel. The overlay is the tree of brokers. A step that
+cannot happen gives its unmet precondition as the reason.
 """
 
 from __future__ import annotations
@@ -52,9 +52,8 @@ from .rounds import HeartbeatRounds, OverlayStep
 def steps(layout: ScenarioLayout) -> Iterator[Step]:
     """Yield all steps of the scenario, in a fixed order.
 
-    `return_channels` queue undelivered messages for their sender. On `doubtful_channels` a sender
-    may not know whether its last message arrived. `half_open_ends` can notice a disconnect late. A
-    `framed` protocol acknowledges and retransmits its messages.
+    They deliver, return, lose and retransmit messages, detect link failures, maintain the broker
+    tree, and make the scenario's moves.
     """
     for channel in layout.channels:
         yield from layout.factory.deliver(channel)
@@ -104,8 +103,8 @@ def action_steps(
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
     if not layout.broker:
         return iter([overlay_only_step(layout, move, cost, when_quiescent, kind)])
-    # `serves` names the slot whose pending work a protocol step performs, for fairness. A client's
-    # move may access any broker to which that client can attach.
+    # `serves` tells the fairness check which slot's pending work the step performs. `max_accesses`
+    # must cover, for a client's move, every broker to which that client can attach.
     branches = change_steps(
         layout.factory,
         move.action,
@@ -300,11 +299,11 @@ def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
 
 
 def slot_label(layout: ScenarioLayout, name: SlotName) -> str:
-    """Return a slot's name as traces store it.
+    """Return the text that names a slot in stored traces.
 
-    A name is a node, a channel (sender, receiver), a triple (tag, node, peer), ENVIRONMENT_SLOT for
-    the overlay, or the budget. HALF_OPEN tags a link failure that the node has not noticed, and
-    "back" its undelivered messages.
+    `name` is a node's name, a channel (sender, receiver), ENVIRONMENT_SLOT for the overlay, the
+    budget's name, or (tag, node, peer). The tag HALF_OPEN marks a link failure that the node has
+    not noticed, and "back" marks its undelivered messages.
     """
     match name:
         case str():

@@ -21,8 +21,8 @@ from .overlay import Overlay
 def commute(layout: ScenarioLayout, slot: Slot, first: Step, second: Step) -> bool:
     """Return whether two steps' updates of `slot` give the same result in either order.
 
-    On the budget they do if their costs are independent. On a subscriber they do if both only
-    append, and one appends only ghost records of the events that it is owed.
+    For the budget, they do if the steps' costs are independent. For a subscriber, they do if both
+    steps only append to it, and one of them merely records which events it must receive.
     """
     if slot == layout.budget:
         # A step's cost is (the budget's slot, its MoveCost).
@@ -67,11 +67,11 @@ def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> 
 def append_bounds(
     layout: ScenarioLayout, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
-    """Return, for each step that hands a broker a message, a bound on the slots it appends to.
+    """Return, for each step that hands a broker a message, which slots it can append to.
 
-    A bound pairs the slot of the overlay (the broker tree) with a function from the overlay to the
-    allowed slots. It relies on a broker sending only to its current neighbours, so disconnects must
-    be detected at once.
+    The answer depends on the current tree of brokers, since a broker sends only to its neighbours.
+    So each value is (the tree's slot, a function from the tree to those slots). The result is empty
+    if a broker may notice a disconnect late, or runs a user's code.
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
     # A variant's broker may disagree with the overlay about its neighbours.

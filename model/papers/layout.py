@@ -2,7 +2,7 @@
 
 A state is a tuple of slots: one for each broker, client and channel, one for the tree of brokers
 (the overlay), and a few for bookkeeping. A step wraps the local states in these slots as nodes
-(`spec/pubsub.py`), and then runs as in a user's network.
+(`spec/pubsub.py`), and calls their handlers as it would those of a user's own nodes.
 
 This module also applies the scenario's assumptions about links. It keeps each step's footprint, the
 slots that it reads or appends to, as small as possible.
@@ -181,8 +181,8 @@ class ScenarioLayout(NodeLayout):
             channels += [c for c in client_channels if self.framed or c[1] in receivers]
         from_brokers = [channel for channel in channels if channel[0] in brokers]
         returnable = [*from_brokers]
-        # The link ends (node, peer) that can notice a failure late. BROKERS_APART limits them to
-        # links between brokers. A client's end is late only if its broker crashes.
+        # The link ends (node, peer) that can notice a failure late. With BROKERS_APART, only links
+        # between brokers have such ends. A client notices late only if its broker crashes.
         half_open = broker_channels if self.detects_separately else []
         if self.detects_separately and assume.notice != BROKERS_APART:
             half_open = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
@@ -269,13 +269,14 @@ class ScenarioLayout(NodeLayout):
         return message if kept else Earlier(message)
 
     def volatile_slots(self, name: str) -> list[SlotName]:
-        """Return the slots of the messages that were due to return to a crashed broker."""
+        """Return the slots to clear if broker `name` loses its state: its undelivered messages."""
         # Each slot is (tag, sender, receiver).
         return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Return the note that tells a broker that subscriber `other` has left, if links are
-        instant.
+        """Return the calls that record at a broker that subscriber `other` has left unnoticed.
+
+        There is one call if client links deliver instantly, and none otherwise.
         """
         is_unreachable = self.instant and other in self.subscriber
         return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []

@@ -1,9 +1,10 @@
 """Define what a scenario's environment can do: client actions, link failures, moves and crashes.
 
 Each action's `effect` reads either one client's links or the overlay, the tree of brokers. It
-returns a `Change` to the network, or the condition that the action lacks. The nodes' handlers then
-react. `max_change` is a superset of all possible effects, and tells which state the action may
-touch. A scenario either lists a move, or lets the search choose it as a free move.
+returns a `Change` to the network, to which the nodes' handlers react, or else a text that names an
+unmet precondition. `max_change` includes every change that the action could make, so the search
+knows what it may touch. A scenario either lists a move, or lets the search choose it as a free
+move.
 """
 
 from __future__ import annotations
@@ -131,9 +132,9 @@ def free_subscriber_moves(layout: ScenarioLayout) -> Iterator[tuple[ScenarioActi
 
 
 def detached_reason(layout: ScenarioLayout, client: str) -> str:
-    """Return the unmet condition of a move that needs the client to be attached.
+    """Return the reason why a move is disabled while the client is detached.
 
-    It is permanent if the client can never attach again.
+    The reason is marked as permanent if the client can never attach again.
     """
     reason = f"{client} is attached"
     return reason if may_attach(layout.scenario, client) else PermanentReason(reason)
@@ -354,7 +355,8 @@ def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
 
     Depending on the `reroot` option, b also runs the migration algorithm.
     """
-    # Listing "reroot-is-nothing" in `removed` forces each reversal to count as a migration.
+    # The repaired protocol does not migrate on a reversal. The name "reroot-is-nothing" in
+    # `removed` turns that rule off, so that every reversal migrates.
     readings = layout.rules.readings
     migrates = layout.protocol.reroot_migrates and readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in readings.removed
@@ -371,8 +373,9 @@ def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
             environment=overlay.after_turn(b),
         )
 
-    # `max_change` only bounds the slots accessed, which depend on b alone. The two parents are
-    # placeholders. Without merges it is None: the action is never enabled.
+    # `max_change` serves only to find the slots that the action may access. Those depend on b
+    # alone, so the two parents here are placeholders. If trees can never merge, `max_change` is
+    # None and the action is never enabled.
     follows = ((b, b, None),) if migrates else ()
     max_change = Change(follows=follows) if may_merge(layout.scenario) else None
     return ScenarioAction(

@@ -35,8 +35,10 @@ class Overlay:
 
     `parents` keeps a broker's parent even after their link has gone down, for its next migration.
     `tops` lists the brokers that have lost that link. Each of them leads its subtree, even if its
-    former parent reattaches below it. `turning` holds one path (x0, x1, …) per merge: x0 has
-    reversed its next hop, and x1 will point to x0 next.
+    former parent reattaches below it.
+
+    `turning` holds, for each merge, the path (x0, x1, …) of brokers whose next hops are being
+    reversed. x0 is done, and the next step makes x0 the next hop of x1.
     """
 
     links: SortedSet[Link]  # the links that are up
@@ -143,8 +145,8 @@ class Overlay:
     def after_migration(self, b: BrokerId, to: BrokerId) -> Overlay:
         """Return the overlay in which b, whose old link is down, is a child of `to`.
 
-        If b ends a re-rooting path, the path is extended through `to`, its new route to the old
-        leader.
+        An unfinished merge may be reversing the next hops on a path that ends at b. That path is
+        extended from `to` up to the leader of `to`.
         """
         ahead = self.path_to_leader(to)
         turning = tuple(

@@ -98,7 +98,8 @@ def predicates(layout: ScenarioLayout, name: str) -> Iterator[Predicate]:
         case "timestamp-bound":
             for broker in layout.broker.values():
                 for subscriber in layout.subscriber.values():
-                    # appends to a subscriber do not change its timestamp
+                    # Steps that only append to the subscriber's slot cannot change its sequence
+                    # number, so this check ignores them.
                     yield Predicate(
                         (broker, subscriber), _timestamp_bound, ignores_appends=(subscriber,)
                     )
@@ -177,7 +178,8 @@ def universe_of(layout: ScenarioLayout) -> p.DeclaredNames:
     )
 
 
-# `predicates` guarantees the types of the values. These functions are too hot for `cast` calls.
+# The functions below do not `cast` their values, since they run too often. `predicates` guarantees
+# the types.
 
 
 def _check_overlay(
@@ -188,9 +190,10 @@ def _check_overlay(
 
 
 def _has_delivery_obligation(values: Values) -> Violation | None:
-    """Return a Violation, as a mere flag, if the subscriber is attached and is owed an event.
+    """Return a Violation if the subscriber is attached and some event must reach it.
 
-    If no state is flagged, a delivery property was never put to the test.
+    The Violation is only a flag, not a failure. If no state is flagged, the delivery properties
+    held without being tested.
     """
     return Violation("something is owed") if values[0].attached and values[0].owed else None
 

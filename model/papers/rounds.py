@@ -3,8 +3,8 @@
 In each round, a leader sends a heartbeat, and the other brokers relay it. The scenario changes only
 who is in radio range. Migrations, partitions and merges then follow from the heartbeats.
 
-A reading is a named interpretation of an unclear passage in the papers. A disabled action returns
-the condition that it lacks.
+Options called readings settle what the papers leave unclear. An action that cannot happen returns a
+text that names its unmet precondition.
 """
 
 from __future__ import annotations
@@ -43,8 +43,8 @@ class HeartbeatRounds:
     def __init__(self, layout: ScenarioLayout) -> None:
         """Collect the brokers, their possible radio channels and the overlay's settings.
 
-        With `patient`, a broker waits half a round for its current next hop before it accepts a
-        heartbeat from another neighbour.
+        With the option next-hop = patient, a broker waits half a round for its current next hop
+        before it accepts a heartbeat from another neighbour.
         """
         assert layout.scenario.overlay is not None
         self.layout = layout
@@ -102,7 +102,8 @@ class HeartbeatRounds:
     def is_deferred(self, overlay: HeartbeatOverlay, channel: RadioChannel) -> bool:
         """Return whether the channel's first heartbeat waits for the second half of the round.
 
-        With `patient`, a heartbeat waits if it would replace a next hop that may still be heard.
+        With the option next-hop = patient, it waits if accepting it would replace the receiver's
+        next hop, whose own heartbeat may still come.
         """
         if not self.patient or overlay.half:
             return False
@@ -294,11 +295,12 @@ class HeartbeatRounds:
         return Change(falls=falls, opens=opens, follows=follows, parts=parts, environment=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
-        """Over-approximate the link changes when broker b leaves its parent (for u, if given).
+        """Return every link change that can occur when broker b leaves its parent (for u, if
+        given).
 
-        The result determines the step's footprint. Depending on the reading old-link, dropped links
-        fail (`falls`) or close gracefully (`parts`). The link to u is either new (`opens`) or
-        already up (`follows`).
+        The result tells the search which parts of the state the step may touch. Depending on the
+        reading old-link, dropped links fail (`falls`) or close gracefully (`parts`). The link to u
+        is either new (`opens`) or already up (`follows`).
         """
         # A model of the overlay alone has no pub/sub brokers to notify.
         if not self.layout.broker:
@@ -318,10 +320,10 @@ class HeartbeatRounds:
     def link_move(self, do: str, u: BrokerId, v: BrokerId) -> ScenarioAction:
         """Return the action in which brokers u and v enter or leave each other's radio range.
 
-        `do` is "link-up" or "link-down". The pub/sub brokers are told if a tree link changes. With
-        `drains`, they are told of every loss of range, since former neighbours may have messages in
-        flight. Under the reading short-break = migrates, a broker whose next hop comes back is
-        marked `healed`, and rejoins on the next heartbeat.
+        `do` is "link-up" or "link-down". The pub/sub brokers are told if a tree link changes. If
+        former neighbours may still have messages in flight (`self.drains`), the brokers are told of
+        every loss of range. With the option short-break = migrates, a broker whose next hop comes
+        back into range rejoins it only on the next heartbeat.
         """
         pair = link(u, v)
         up = do == "link-up"

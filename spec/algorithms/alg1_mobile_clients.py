@@ -1,8 +1,8 @@
 """TR19 Algorithm 1: Simple Routing with mobile clients (lines 1–34).
 
 These handlers of a publish/subscribe broker follow a 2019 report (TR19). Broker `i` gets message
-`m` from peer `z`. MIG announces that subscriber `s` has moved. A reading is a named interpretation
-of an unclear passage.
+`m` from peer `z`. MIG announces that subscriber `s` has moved. Where the text is unclear, an option
+in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
 
     If the link to a next hop is down, e is queued for the subscribers behind it.
     """
-    # In the original Phoenix (PF12 §4.2), only the publisher's broker tests the filters.
+    # In the 2012 version of this protocol (PF12 §4.2), only the publisher's broker tests the
+    # filters.
     if rules.readings.matching == "first-broker":
         return on_pub_once(i, z, m, rules)
     # A pure handler cannot send, so it collects its messages and returns them.
@@ -65,7 +66,8 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.22
     Readings: mig-stop (line 28), mig-next-hop (line 30) and replay (line 34).
     """
     s, sends = m.subscriber, []
-    # The paper stops MIG at the broker that it names. `by_table` follows the old route to its end.
+    # The paper forwards MIG only as far as broker b. With `by_table`, MIG follows the old route to
+    # its end.
     by_table = rules.readings.mig_stop == "routing-table"
     if z == s:  # l.23
         X = i.filters(s)  # l.24–26

@@ -2,8 +2,8 @@
 Algorithm 2 (lines 39–56).
 
 A broker queues the events for an unreachable subscriber, and later sends them as REP messages. The
-2019 report (TR19) and its journal version (WN23) differ if the link is down: TR19 returns (line
-40), and WN23 loops forever. The option `readings.flush` chooses between them.
+2019 report (TR19) and its journal version (WN23) differ if the link for that replay is down: TR19
+returns (line 40), and WN23 loops forever. The option `readings.flush` chooses between them.
 """
 
 from __future__ import annotations

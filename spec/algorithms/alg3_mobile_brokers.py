@@ -1,8 +1,8 @@
 """TR19 Algorithm 3: Simple Routing with mobile brokers (lines 1–27).
 
-In this 2019 report, a broker that has moved announces its attached subscribers, C_i, in a BMIG
-message. Its new parent replies with its routing table (BTAB). The broker then sends FMIG, which
-forces its other neighbours to send a BMIG too.
+TR19 is a 2019 report on publish/subscribe. In it, a broker that has moved announces its attached
+subscribers, C_i, in a BMIG message. Its new parent replies with its routing table (BTAB). The
+broker then sends FMIG, which forces its other neighbours to send a BMIG too.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """TR19 Algorithm 4: mobile clients with timestamps (lines 1–26); WN23 Algorithm 1 (lines 1–38).
 
-These broker handlers follow a 2019 report and its journal version. A subscriber's message carries a
-sequence number t and a hop count h. It is fresh if t exceeds the stored number, or equals it with
-fewer hops. MIG announces that the subscriber has moved. A reading is a named interpretation of an
-unclear passage.
+These broker handlers follow a 2019 report (TR19) and its journal version (WN23). A subscriber's
+message carries a sequence number t and a hop count h. It is fresh if t exceeds the stored number,
+or equals it with fewer hops. MIG announces that the subscriber has moved. Where the text is
+unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ NOT_MODELLED: dict[str, str] = {
 
 def is_fresh(i: Broker, s: SubscriberId, t: int, h: int, rules: Rules) -> bool:
     """Return whether a message's (t, h) is fresher than the timestamp that i stores for s."""
-    # The paper compares h, but stores one hop more. The reading guard-hop chooses which counts.
+    # The paper compares h, but stores h + 1. With guard-hop = path, h + 1 is compared too.
     return fresher(Timestamp(t, h + 1 if rules.readings.guard_hop == "path" else h), i.stamp(s))
 
 
@@ -74,7 +74,8 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:
     WN23 line 19 misprints the previous broker b as f (reading mig-argument).
     """
     s, b, t, h = m.subscriber, m.previous, m.t, m.h
-    # The paper stops MIG at the broker that it names. `by_table` follows the old route to its end.
+    # The paper forwards MIG only as far as broker b. With `by_table`, MIG follows the old route to
+    # its end.
     by_table = rules.readings.mig_stop == "routing-table"
     # A pure handler cannot send, so it collects its messages and returns them.
     sends = []

@@ -1,9 +1,10 @@
 """TR19 Algorithm 5: migration of broker b_i (lines 1–12); WN23 Algorithm 3 (lines 57–72).
 
-A broker that moves to a new parent sends it a BMIG message with two sets of subscribers. C has the
-subscribers in the broker's own subtree, and O has the others. Routing entries are (filter, next
-hop, subscriber), though line 4 prints another order. A reading is a named interpretation of an
-unclear passage.
+TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. A broker that moves to a
+new parent sends it a BMIG message with two sets of subscribers. C has the subscribers in the
+broker's own subtree, and O has the others. Routing entries are (filter, next hop, subscriber),
+though line 4 prints another order. Where the text is unclear, an option in `rules.readings` (a
+reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -71,7 +72,8 @@ def is_old(
     # A subscriber without a routing entry (reading announce) has no next hop into the subtree.
     if z is None:
         return True
-    # The paper tests only for the old parent. The other reading takes every dead next hop.
+    # The paper tests only whether z is the old parent. The other reading accepts any z that fails
+    # `has_live_hop`.
     if rules.readings.old_set == "parent":
         return z == b_o
     return not has_live_hop(i, s, z, b_n)
@@ -79,7 +81,7 @@ def is_old(
 
 def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rules: Rules) -> bool:
     """Return whether s, which is not in O, belongs in C (line 8, reading children)."""
-    # Line 8 is a plain `else`, the last case here. The other readings narrow it.
+    # The paper puts every such subscriber in C (the last case). The other readings add a condition.
     match rules.readings.children:
         case "neither-old-nor-new":
             return z != b_n

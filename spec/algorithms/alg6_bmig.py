@@ -1,10 +1,11 @@
 """TR19 Algorithm 6: mobile brokers with timestamps (lines 13–47);
 WN23 Algorithm 4 (lines 73–115).
 
-A BMIG message says that a broker has moved. It lists the subscribers in that broker's subtree (the
-children, C_j) and the others (O_j), each with a sequence number t and a hop count. The receiver
-asks for newer filters (BQUERY), corrects the sender (BSUB), or routes a child through the sender. A
-reading is a named interpretation of an unclear passage.
+TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. A BMIG message says that a
+broker has moved. It lists the subscribers in that broker's subtree (the children, C_j) and the
+others (O_j), each with a sequence number t and a hop count. The receiver asks for newer filters
+(BQUERY), corrects the sender (BSUB), or routes a child through the sender. Where the text is
+unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -78,12 +79,13 @@ def is_closer(i: Broker, s: SubscriberId, h: int, h_j: int, rules: Rules) -> boo
     """Return whether BMIG's sender seems closer to s, given equal t (lines 24 and 28)."""
     match rules.readings.hop_test:
         case "listed":
-            # The prose of TR19 §6 and WN23 §5 compares the count in C_j, where line 24 has h.
+            # The papers' prose (TR19 §6, WN23 §5) compares h_j, the hop count listed for s, whereas
+            # line 24 compares h.
             return h_j <= i.stamp(s).h
         # This reading compares the whole distance through the sender, which line 27 stores.
         case "path":
             return h + h_j + 1 <= i.stamp(s).h
-        # This reading ignores hops: only a broker that routes directly to s refuses.
+        # This reading ignores hop counts: the sender is closer unless i routes directly to s.
         case "home":
             return s not in i.next_hops(s)
         # Line 24, as printed, compares the hops that BMIG has travelled.

@@ -1,9 +1,10 @@
 """TR19 Algorithm 7: messages to fix inconsistent routing tables (lines
 48–63); WN23 Algorithm 5 (lines 116–138).
 
-BQUERY asks a neighbouring broker for the filters of a subscriber s, and BSUB carries them. T_i(s)
-is broker i's timestamp for s. It is fresher if it has a higher sequence number, or the same number
-and fewer hops. A reading is a named interpretation of an unclear passage.
+TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. BQUERY asks a neighbouring
+broker for the filters of a subscriber s, and BSUB carries them. T_i(s) is broker i's timestamp for
+s. It is fresher if it has a higher sequence number, or the same number and fewer hops. Where the
+text is unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations

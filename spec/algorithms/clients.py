@@ -1,8 +1,9 @@
 """Client behaviour, which the papers describe only in prose (TR19 §3.2 and §5).
 
-Subscribers and publishers attach to one broker at a time. A subscriber sends SUB and UNS to change
-its filters, and MIG when it attaches again. All the papers agree on this. If the protocol has
-timestamps, each message has the subscriber's next sequence number t and hop count 0.
+TR19 is a 2019 report on publish/subscribe. Subscribers and publishers attach to one broker at a
+time. A subscriber sends SUB and UNS to change its filters, and MIG when it attaches again. All the
+papers agree on this. If the protocol has timestamps, each message has the subscriber's next
+sequence number t and hop count 0.
 """
 
 from __future__ import annotations
@@ -34,7 +35,8 @@ def attach(s: Subscriber, b: BrokerId, rules: Rules, anew: bool = False) -> Clie
     if previous is None:
         return subscriptions(s, s.wants, (), rules)
     s = count(s, rules)
-    # Only the properties read these lists: `owed` events must arrive, and `unwanted` ones must not.
+    # `owed` lists the events that must arrive, and `unwanted` those that must not. Only the
+    # correctness checks read them.
     if anew:
         missed = [e for e in s.owed if e not in s.received]
         owed = tuple(e for e in s.owed if e not in missed)
@@ -49,9 +51,9 @@ def detach(s: Subscriber) -> Subscriber:
 def on_filters(s: Subscriber, m: Filters, rules: Rules) -> ClientReaction:
     """Correct the broker's list of filters: send SUB for missing ones, and UNS for obsolete ones.
 
-    In our repaired protocol, only SUB and UNS create routes to a subscriber. An empty list may mean
-    that no route exists, while a broker still queues an event for a former filter. So a subscriber
-    without filters repeats an old UNS, if it ever had a filter.
+    With `rules.repeats_uns` (our repaired protocol), a subscriber sends UNS for a former filter if
+    both its own list and the broker's are empty. There, only SUB and UNS create routes, and without
+    a route an event that is still queued for the subscriber could not reach it.
     """
     wanted, known = set(s.wants), set(m.filters)
     if rules.repeats_uns and not wanted and not known:

@@ -2,8 +2,9 @@
 
 PUB and REP messages carry an event, and return to the sending broker if their link fails. The 2019
 report (TR19 §5) says only: "if an error occurs, the broker will store the message as undelivered".
-So the option `readings.return_to` selects the affected subscribers, and `readings.on_return`
-chooses between queueing and rerouting. The protocols of 2016 have no queues and lose the event.
+Two options fill in the details: `readings.return_to` selects the subscribers for whom the event is
+kept, and `readings.on_return` chooses between queueing and rerouting. The protocols of 2016 have no
+queues and lose the event.
 """
 
 from __future__ import annotations

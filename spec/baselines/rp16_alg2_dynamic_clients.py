@@ -1,8 +1,8 @@
 """RP16 Algorithm 2: Simple Routing with dynamic clients (lines 1–29).
 
 These broker handlers follow a 2016 paper (RP16). MIG announces that a subscriber has moved. There
-are no queues, so an undeliverable event is lost. A reading is a named interpretation of an unclear
-passage.
+are no queues, so an undeliverable event is lost. Where the text is unclear, an option in
+`rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations

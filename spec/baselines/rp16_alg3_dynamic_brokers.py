@@ -1,8 +1,9 @@
 """RP16 Algorithm 3: Simple Routing with dynamic brokers (lines 30–52).
 
-In this 2016 paper, a broker that has moved announces its attached subscribers in a BMIG message.
-Its new parent replies with its routing table (BTAB), and the two tables are compared by (filter,
-subscriber). The broker then sends FMIG, which forces its other neighbours to send a BMIG too.
+RP16 is a 2016 paper on publish/subscribe. In it, a broker that has moved announces its attached
+subscribers in a BMIG message. Its new parent replies with its routing table (BTAB), and the two
+tables are compared by (filter, subscriber). The broker then sends FMIG, which forces its other
+neighbours to send a BMIG too.
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
 """Phoenix's original replay (TR19 §5), selected by the reading replay = since-timestamp.
 
-Phoenix is the papers' first protocol for mobile subscribers. A subscriber that has moved sends a
-MIG message with the timestamp of the last event that it received. Its previous broker then resends
-all newer events. No broker learns whether a delivery failed. These functions run before and after
-the handlers of TR19 Algorithms 1–2.
+Phoenix is a protocol for mobile subscribers that a 2019 report (TR19) builds on. A reading is an
+option for interpreting that report. A subscriber that has moved sends a MIG message with the
+timestamp of the last event that it received. Its previous broker then resends all newer events. No
+broker learns whether a delivery failed. These functions run before and after the handlers of TR19
+Algorithms 1–2.
 
 The papers leave three points open. We resolve them so that a single move neither repeats nor omits
 an event:

@@ -48,7 +48,7 @@ def arrow(
     """
     if j.me not in i.neighbours or i.me not in j.neighbours:
         return None
-    # A variant may override the methods of its brokers.
+    # Call `ArrowBroker`'s own method, since a user's subclass may override it.
     i_joined = ArrowBroker.role(i, j.me) == JOINER
     j_joined = ArrowBroker.role(j, i.me) == JOINER
     for s in ArrowBroker.numbered(i):

@@ -56,7 +56,10 @@ def route(  # l.21
 def retain(
     i: ArrowBroker, e: EventId, s: SubscriberId, z: Interface, y: Interface, rules: Rules
 ) -> ArrowBroker:
-    """Queue e if the next hop y is lost (line 23). With custody, also keep e until acknowledged."""
+    """Queue e for s if the next hop y is lost (line 23).
+
+    If the optional custody layer is on, also keep e until s acknowledges it.
+    """
     if y == LOST and not (custody.is_enabled(rules) and e in i.queue(s)):
         i = i.enqueued(e, s)
     return custody.hold(i, e, s, z, y) if custody.is_enabled(rules) else i
@@ -92,7 +95,8 @@ def resend_from_custody(
 ) -> Reaction:
     """Route e again for the subscribers in S that have not acknowledged it (lines 31–32).
 
-    The link to y has failed. Each custody record keeps its original sender.
+    The link to y has failed. The broker's record of e gets the new next hop, but still says where e
+    came from.
     """
     sends = []
     for s in S:

@@ -5,8 +5,8 @@ a line whose comment cites the pseudocode. Conditions that test only the reading
 interpreting the papers) do not count, nor does the condition inside `broadcast`. If a handler's
 precondition is written as `if not X: return`, then X is recorded, as in the paper.
 
-An engine that caches handler calls counts each distinct evaluation only once. Whether a guard was
-ever true or false is exact with every engine.
+A search engine that caches handler calls counts each distinct evaluation only once. Whether a guard
+was ever true or false is exact with every engine.
 """
 
 from __future__ import annotations
@@ -147,7 +147,8 @@ class _GuardInstrumenter(ast.NodeTransformer):
         lines = [
             line for line in self.tags if node.lineno <= line <= (node.end_lineno or node.lineno)
         ]
-        # The where-clause is the first tagged line, unless the `def` itself carries the tag.
+        # The precondition is the first line that cites the pseudocode. If that line is the `def`,
+        # the handler has no precondition.
         self.where_clause_line = lines[0] if lines and lines[0] != node.lineno else None
         return self.generic_visit(node)
 

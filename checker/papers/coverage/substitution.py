@@ -37,8 +37,8 @@ def copy_function(
     function: FunctionType, namespace: dict[str, Any], closure: tuple[CellType, ...] | None
 ) -> FunctionType:
     """Return a copy of the function that has `namespace` as its globals."""
-    # The checks that keep handlers pure identify a code object by its address, so the copy needs
-    # its own.
+    # Copy the code object too, because the checks for side effects in handlers identify code by its
+    # address.
     copy = FunctionType(function.__code__.replace(), namespace, function.__name__, None, closure)
     copy.__defaults__ = function.__defaults__
     copy.__kwdefaults__ = function.__kwdefaults__

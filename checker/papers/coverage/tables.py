@@ -25,14 +25,17 @@ from .line_coverage import LineCoverage
 
 
 class CoveringTables(MemoTables):
-    """Step caches that record coverage, for a model built with `coverage.algorithms`."""
+    """Caches of step results that also record which lines each result ran.
+
+    The model must be built with `coverage.algorithms`.
+    """
 
     def __init__(self, model: Model, coverage: LineCoverage) -> None:
         super().__init__(model)
         self.coverage = coverage
         self.known: dict[
             Hashable, tuple[tuple[Reaction, ...], int]
-        ] = {}  # with the lines behind them
+        ] = {}  # each result, with the bit set of the lines that produced it
         self.known_appends: dict[Hashable, tuple[int, int]] = {}
         self.filled: list[dict[Any, Any]] = []  # the tables that the current search has used
 

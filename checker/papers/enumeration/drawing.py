@@ -46,7 +46,7 @@ Choose = Callable[[int], int]  # returns an integer in range(n)
 
 
 def draw_candidate(choose: Choose, bounds: EnumerationBounds) -> Candidate | None:
-    """Return a candidate within the bounds, or None if the choices lead to none."""
+    """Return a random scenario within the bounds, or None if the random choices lead to none."""
     size = bounds.sizes[choose(len(bounds.sizes))]
     if size.events and not size.publishers:
         return None
@@ -70,10 +70,10 @@ def draw_candidate(choose: Choose, bounds: EnumerationBounds) -> Candidate | Non
 def with_move(
     candidate: Candidate, state: TopologyState, move: Action
 ) -> tuple[Candidate, TopologyState]:
-    """Return the candidate with `move` appended, and the state before that move.
+    """Return the scenario `candidate` with `move` appended, and the state before that move.
 
-    If the move is a join, or subscribes to a filter that the subscriber already holds, both are
-    corrected so that the subscriber starts without its broker or that filter.
+    A subscriber can join only if it has no broker, and subscribe only to a filter that it lacks. If
+    `move` needs it, that broker or filter is removed from both results.
     """
     kind, s, target = move
     subscribers = [*candidate.subscribers]
@@ -114,8 +114,8 @@ def draw_filters(choose: Choose, size: ScenarioSize, overlapping: bool) -> list[
     if not overlapping:
         return [(f,) for f in draw_covering(choose, users, size.filters)]
     filters = range(size.filters)
-    # A user is a subscriber or an event. Each filter goes to one owner, and to each other user with
-    # probability 1/2. So shrinking the choices towards 0 removes overlaps.
+    # A user is a subscriber or an event. Each filter goes to one owner, and to each other user if
+    # `choose(2)` is 1. So simplifying a failing example's choices towards 0 removes overlaps.
     owners = [choose(users) for _ in filters]
     return [
         tuple(f for f in filters if owners[f] == user or choose(2)) or (choose(size.filters),)
@@ -221,7 +221,8 @@ def draw_order(
     moves = len(states) - 1
     execution = list(range(moves))
     for e, event in enumerate(scenario.events):
-        # A crash leaves the publishers of its broker detached.
+        # The times at which the event can be published: its publisher must be attached, and a crash
+        # may detach it.
         times = [k for k, state in enumerate(states) if state.broker_of(event.publisher)]
         time = times[choose(len(times))]
         execution.insert(execution.index(time) if time < moves else len(execution), moves + e)

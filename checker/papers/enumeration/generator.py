@@ -85,10 +85,10 @@ def is_satisfiable(solver: z3.Solver, assumptions: Sequence[z3.BoolRef]) -> bool
 
 
 def overlays(brokers: int, components: int = 1, rooted: bool = True) -> Iterator[Parents]:
-    """Yield one forest of brokers per isomorphism class. With `rooted`, leaders map to leaders.
+    """Yield each forest of brokers once, up to renaming of the brokers.
 
-    A forest gives each broker's parent by index, or NONE for a leader. The first `components`
-    brokers are the leaders, one per tree.
+    With `rooted`, a renaming must keep leaders as leaders. A forest gives each broker's parent by
+    index, or NONE for a leader. The first `components` brokers are the leaders, one per tree.
     """
     solver = new_solver(FINITE_DOMAIN_LOGIC, QUERY_TIMEOUT)
     parent = [
@@ -378,9 +378,10 @@ class ScenarioEncoding:
     # ---- solutions -------------------------------------------------------------------------------
 
     def candidates(self) -> Iterator[Candidate]:
-        """Yield the canonical candidates that satisfy the constraints and can fire all moves.
+        """Yield each scenario that satisfies the constraints and can perform all its moves.
 
-        A candidate is canonical if no renaming makes it lexicographically smaller.
+        Of the scenarios that differ only by renaming, only the lexicographically smallest is
+        yielded.
         """
         choices = [*self.subscribers, *self.publishers, *self.events]
         self.add_constraints()
@@ -416,11 +417,11 @@ class ScenarioEncoding:
     def completions(
         self, candidate: Candidate, assumptions: list[z3.BoolRef], symmetries: tuple[Renaming, ...]
     ) -> Iterator[Candidate]:
-        """Yield the canonical, feasible extensions of a placement with moves and their order.
+        """Yield the scenarios made by adding moves, and their order, to `candidate`.
 
-        `assumptions` are the literals that select the placement of `candidate`, and `symmetries`
-        the renamings that preserve it. An extension is canonical if none of them makes it
-        lexicographically smaller, and feasible if some execution fires all its moves.
+        `assumptions` are the literals that select the clients and events of `candidate`, and
+        `symmetries` the renamings that leave those unchanged. A scenario is skipped if such a
+        renaming makes it lexicographically smaller, or if no execution performs all its moves.
         """
         moves = self.moves
         ordering = [*self.order.values()]

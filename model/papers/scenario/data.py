@@ -1,8 +1,8 @@
 """The data classes of a scenario, a TOML file that describes a network to be checked.
 
 A move is an action of the environment, such as a crash. A scenario either lists a move, or gives a
-budget of free moves, which the search chooses. A reading is a named interpretation of an unclear
-passage in the papers.
+budget of free moves, which the search chooses. A scenario may also set readings: options that
+settle what the protocol's paper leaves unclear.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from roamcheck.spec.readings import SINCE_TIMESTAMP
 JSON = None | bool | int | float | str | list["JSON"] | dict[str, "JSON"]
 
 FORMAT: Final = formats.SCENARIO_1
-# The kinds of message that a scenario may lose. A wrapper is lost with its payload, so it is no
-# kind of its own.
+# The kinds of message that a scenario may lose. Wrappers such as `Frame` are not listed: they count
+# as the message inside.
 MESSAGE_KINDS: Final = tuple(
     dict.fromkeys(name for cls, name in KINDS.items() if cls not in (Frame, Earlier))
 )
@@ -42,8 +42,8 @@ MOVES: Final[Mapping[str, tuple[str, ...]]] = {
     "merge": ("broker", "to"),
     "crash": ("broker", "state"),
 }
-# A value of `notice` for traces of older releases. The two ends of a link between brokers detect a
-# failure separately, and those of a client's link together.
+# A value of the assumption `notice`, kept for traces of older releases. Two linked brokers detect a
+# link failure in separate steps, but a client and its broker in the same step.
 BROKERS_APART: Final = "brokers-apart"
 
 
@@ -272,10 +272,11 @@ class Scenario:
         return self.late_subscribers()
 
     def usable_budgets(self) -> Free:
-        """Return the budgets in `free`, with those of clients lowered to what can really be used.
+        """Return the budgets in `free`, with the clients' budgets lowered to what can be used.
 
-        An execution ends only once its budgets are spent. With `unsubscribe = 2` and only one
-        filter to drop, no execution would end, and liveness could not be decided.
+        A run counts as finished only once its budgets are spent. With `unsubscribe = 2` and only
+        one filter to drop, no run would finish, so properties about what eventually happens could
+        not be decided.
         """
         free = self.free
         published = {move.event for move in self.moves}

@@ -50,7 +50,8 @@ def _read_expectation(path: KeyPath, value: object) -> Expectation:
     file = value.get("protocol") if isinstance(value, dict) else None
     if not is_variant(file):
         file = None
-    # Reading a scenario runs no code, so a variant's properties are known only to its tests.
+    # Allow any key for a variant: its own properties are unknown here, since reading a scenario
+    # runs no user code.
     table = Table(path, value, None if file else keys)
     names = sorted(table.data.keys() - {"protocol", "readings"})
     protocol = file or table.optional_name("protocol")

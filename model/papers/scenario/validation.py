@@ -17,7 +17,8 @@ from .data import Scenario, ScenarioMove
 from .overlay_validation import check_leaders, check_overlay, overlay_warnings, require_broker
 from .tables import FieldError, KeyPath, choices_hint, format_names
 
-# The largest bundled peers-* scenario (22 million states) stays just below this.
+# Warn if a scenario's moves allow more orders and choices than this. The largest bundled peers-*
+# scenario (22 million states) stays just below.
 INTERLEAVINGS_WARNING_THRESHOLD = 1e6
 MAX_LINKS = 2_000  # every potential link takes slots in every state
 
@@ -448,7 +449,7 @@ def log10_interleavings(scenario: Scenario) -> float:
     usable = scenario.usable_budgets()
     subscriptions = len(scenario.subscribers) * len(scenario.filters)
     # For each kind of unscripted step: (how many may occur, choices for each). A client move is two
-    # steps, a detach and an attach, which share its choices.
+    # steps, a detach and an attach, so each gets the square root of its choices.
     free = (
         (scenario.free.publish, len(scenario.events)),
         (2 * scenario.free.client_moves, math.sqrt(len(scenario.subscribers) * brokers)),

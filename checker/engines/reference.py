@@ -227,7 +227,7 @@ class ReferenceSearch:
         self.check_kinds(i, kinds)
 
     def check_inactive(self, i: int, steps: list[int]) -> None:
-        """Check the properties of quiescent states in state i, which no node's step changes.
+        """Check the properties that apply only to quiescent states. No node's step changes state i.
 
         `steps` are the steps that are enabled there.
         """
@@ -280,8 +280,8 @@ class ReferenceSearch:
             try:
                 self.run(observe)
             except StopSearch:
-                # Without a budget of moves, a fair cycle among the states expanded so far is
-                # already a counterexample.
+                # A fair cycle among the states expanded so far is already a counterexample, unless
+                # the environment has a limited number of moves.
                 if not self.has_move_budget and self.is_at_limit():
                     self.check_liveness(self.expanded_states())
                 return self.result(complete=False, interrupted=False)

@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
 from hypothesis.database import ExampleDatabase
 
-# Integers are drawn with this offset. Hypothesis favours its built-in constants and those that it
-# finds in loaded modules, and none of them is near the offset.
+# This offset is added to each range of integers, to avoid a bias. Hypothesis favours its built-in
+# constants and those in loaded modules, and none of them is near the offset.
 DRAW_OFFSET = 1_700_000_000_000
 T = TypeVar("T")
 

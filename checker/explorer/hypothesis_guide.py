@@ -38,7 +38,9 @@ T = TypeVar("T")
 # The number of examples in one Hypothesis test. Hypothesis generates the first half, and then tries
 # to improve the best of them.
 ROUND_EXAMPLES = 32
-BATCH_GROWTH = 8  # each batch has this many more runs, so a short search still tries several plans
+# Each batch has this many more runs than the last. Starting small lets a short search try several
+# plans.
+BATCH_GROWTH = 8
 MAX_BATCH = 256
 MAX_TARGETED_BATCH = 32  # smaller, since Hypothesis gets feedback only once per batch
 

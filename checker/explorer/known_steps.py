@@ -58,8 +58,9 @@ def take_known_steps(
             argument = state[channel][0]
             after[channel] = state[channel][1:]
         value, appends, _ = node.reactions.get((index, id(argument), value.links), NO_REACTION)
-        # Leave the step to the caller if it is not cached. Do so too if a property needs quiescent
-        # states and the step touches no channel, since it may then change nothing.
+        # Leave an uncached step to the caller. Also leave a step that touches no channel, if a
+        # property applies to quiescent states: the step may change nothing, so this state may be
+        # quiescent.
         if value is None or (channel is None and not appends and observer.quiescent):
             return candidates, index
         after[slot] = value

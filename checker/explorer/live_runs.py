@@ -51,7 +51,7 @@ SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that
 # A spot check compares at most this many steps. To compare a state, a node is given all its earlier
 # inputs again, so the cost is quadratic in the length.
 MAX_SPOT_CHECK_STEPS = 1000
-# The runs move to the graph once their extra work exceeds one of the next two limits.
+# Live runs are abandoned for the graph once their extra work exceeds one of these two limits.
 MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
 MAX_FOLLOWED_SHARE = 0.1  # the fraction of runs that may be repeated on the graph
 GRACE_STEPS = 500
@@ -67,10 +67,10 @@ class Sampling:
 
     @property
     def late_start_note(self) -> str:
-        """A warning that random runs may start late, or "" if none is needed.
+        """Return a warning that a sweep delays its random runs, or "" if none is needed.
 
-        A sweep of many checks samples only after an exhaustive search has reached its state limit.
-        The text may use `{max_states}` for that limit.
+        A sweep (a series of checks) begins random runs only after an exhaustive search has reached
+        its state limit. The text may use `{max_states}` for that limit.
         """
         return ""
 
@@ -102,13 +102,13 @@ class Sampling:
         return PlainRuns(builder, sampler, memory) if memory.is_suitable else None
 
     def compared_states(self, is_late: bool) -> int:
-        """Return how many states to search for a shorter trace. `is_late`: the time is up."""
+        """Return how many states to search for a shorter trace. `is_late` means that time is up."""
         return COMPARED_STATES
 
     def can_keep_models(self, system: BuildableNetwork) -> bool:
-        """Return whether the builds of the model can be kept and reused for other runs.
+        """Return whether a compiled model can be kept and reused for other runs.
 
-        That requires each rebuild to be caused by a single step, whatever has run before it.
+        It can if a single step causes each rebuild of the model, whatever has run before that step.
         """
         return not system.merges_dicts  # merging dict orders depends on all calls so far
 
@@ -333,8 +333,8 @@ class PlainRuns(LiveRuns):
         return (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
             or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
-            # An exception is already known. A live run would end at each recurrence, whereas a run
-            # on the graph takes another step.
+            # Prefer the graph once an exception has been found. A live run would end each time that
+            # it is raised again, whereas a run on the graph takes a different step.
             or EXCEPTION not in sampler.pending
         )
 

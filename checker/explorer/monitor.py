@@ -60,7 +60,7 @@ class Monitor:
         self.waiting: dict[int, StateNode] = {}
 
     def observe(self, node: StateNode, is_busy: bool = False) -> None:
-        """Check the next state. `is_busy`: the caller knows that it is not quiescent."""
+        """Check the next state. Pass `is_busy` if the state is known not to be quiescent."""
         graph = self.graph
         self.length += 1
         for prop in graph.model.properties:

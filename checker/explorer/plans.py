@@ -90,7 +90,8 @@ class Planner:
                 yield start, due
         elif event == "new weights" and groups is not None:
             for position in accumulate(gaps):
-                yield 2 * position, weights  # weights need a few steps to have an effect
+                # Periods are twice as long here, since weights need a few steps to have an effect.
+                yield 2 * position, weights
                 weights = new_weights()
         else:
             yield NEVER, weights

@@ -99,10 +99,10 @@ class SampledRun:
         Steps are drawn until one is enabled, and only the drawn steps are evaluated. That gives
         each enabled step the same probability as if all had been evaluated first.
 
-        An action has one step for each outcome. Only its first step is drawn, and those further
-        steps that this search has seen enabled. `later_outcomes` maps each of these to its action's
-        first step. Drawing from all the model's steps would not do: a rebuild adds steps, which
-        would change the runs and could lose a violation.
+        An *action*, such as a handler call, has one step for each outcome. The draw includes its
+        first step, and the later steps that this search has seen enabled. `later_outcomes` maps
+        each of these to the first step. Drawing from all steps would make a run change when a
+        rebuild of the model adds steps, which could lose a violation.
         """
         graph = self.graph
         node = self.node
@@ -161,7 +161,8 @@ class SampledRun:
     def close_cycle(self, loop: int) -> None:
         """Record the liveness properties that fail if `steps[loop:]` repeat forever.
 
-        The caller vouches that they can, although no state has recurred; see `Model.can_repeat`.
+        No state need have recurred. The caller must know that the steps can repeat
+        (`Model.can_repeat`).
         """
         for index, prop in self._liveness:
             violations = find_violations(self.graph, prop, self.steps, self.nodes, loop)
@@ -318,8 +319,8 @@ class RunLedger:
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
-        # A suspected hang without any fault or unusual delay (deviation) counts like a
-        # counterexample here. It would recur in most later runs, and make each very long.
+        # A suspected hang that needs no fault or unusual delay (deviation) stops the search as a
+        # counterexample would. It would recur in most later runs, and make each very long.
         hangs = {name for name, suspicion in self.suspicions.items() if suspicion.deviations == ()}
         hangs.discard(NO_EXCEPTION)  # a task that died of an exception makes no run longer
         if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):
@@ -341,7 +342,8 @@ class RunLedger:
         if self.seconds_left <= 0:
             raise StopSampling
         is_due = monotonic() >= self._next_report
-        # Publishing reads the processor time, which can take longer than a run.
+        # Publish findings only when needed: it reads the processor time, which can take longer than
+        # a run.
         if is_due or self._has_news:
             self._has_news = False
             self.catching(self.findings.publish)

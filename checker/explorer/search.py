@@ -112,7 +112,8 @@ def search_with(
                 break
             if (scale := refinement.next_scale(result)) is not None:
                 refinement.restart(scale, result)
-            # A `Mistimed` path exists only because durations were rounded, so search beyond it.
+            # A `Mistimed` counterexample exists only because durations were rounded. So search
+            # again, and no longer stop when its property fails.
             mistimed = {name for name in stop_at if isinstance(result[name].verdict, Mistimed)}
             if not mistimed:
                 break

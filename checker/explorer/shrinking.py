@@ -96,7 +96,7 @@ class _Shrinker:
             ):
                 pass
         except _StopShrinking:
-            # The passes ran out of budget. A network, unlike a scenario, then gets random edits.
+            # The passes ran out of budget. Try random edits, but only on a user's network.
             if not self.graph.model.is_scenario:
                 with suppress(_StopShrinking):
                     self.edit_randomly()

@@ -84,9 +84,7 @@ def grid(size: int, rng: Random) -> nx.Graph[int]:
 
 
 def unit_disk(size: int, rng: Random) -> nx.Graph[int]:
-    """Place radios on a plane, each just in range of a recent radio, and link all pairs in
-    range.
-    """
+    """Scatter radios, each just in range of a recently placed one, and link all pairs in range."""
     places = [(0, 0)]
     while len(places) < size:
         x, y = rng.choice(places[-3:])

@@ -65,9 +65,9 @@ def without_nodes(graph: Graph, gone: Sequence[str]) -> Edited:
 def contractions(
     current: Callable[[], Graph], later: Callable[[], list[Link]] = list
 ) -> Iterator[Edited]:
-    """Yield graphs in which two linked nodes are merged. `later` lists links that come up later.
+    """Yield graphs in which two linked nodes are merged, once under each node's name.
 
-    The merged node takes either end's position in the order of names.
+    `later` lists links that come up during the run. Their ends are merged too.
     """
 
     def pairs() -> list[Link]:

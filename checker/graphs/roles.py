@@ -51,7 +51,7 @@ def mentioned_by(value: type | FunctionType) -> Iterator[object]:
     yield from value.__defaults__ or ()
     yield from (value.__kwdefaults__ or {}).values()
     for cell in value.__closure__ or ():
-        with suppress(ValueError):  # it is empty
+        with suppress(ValueError):  # an empty cell raises
             yield cell.cell_contents
     yield from constants(value.__code__, value.__globals__)
 

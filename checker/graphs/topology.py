@@ -87,10 +87,10 @@ class Topology:
         return restricted(graph, kept)
 
     def without(self, graph: Graph, gone: Sequence[str], ranked: Sequence[str]) -> Iterator[Graph]:
-        """Yield `graph` without the `gone` nodes, except the required nodes.
+        """Yield subgraphs of `graph` that lack nodes of `gone`. Required nodes are never deleted.
 
-        If that splits a component, first keep only the side with the earliest node of `ranked`.
-        Then try keeping both sides and a path between them.
+        If the deletion splits a component, the first candidate keeps only the side with the
+        earliest node of `ranked`. The second keeps both sides and a path between them.
         """
         unneeded = {*gone} - self.required
         rest = editable(restricted(graph, graph.keys() - unneeded))

@@ -200,7 +200,7 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def guarded(self) -> AbstractContextManager[None]:
-        """Raise ModelError if the user's code does harm in the block, hangs, or is not pure.
+        """Return a context that raises ModelError if user code does harm, hangs, or is not pure.
 
         `run`, `shrink`, `confirm` and `examine` must be called within it.
         """
@@ -217,7 +217,7 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def confirm(self, run: R) -> F:
-        """Replay a failing run with `fire`, and name its cause."""
+        """Replay a failing run on the compiled model, and return a finding with its cause."""
 
     @abstractmethod
     def size(self, run: R) -> int:
@@ -233,7 +233,7 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def facts(self, run: R) -> RunFacts:
-        """Return what a run has left unjudged, and what else may deserve a warning."""
+        """Return the properties that a run could not judge, and other grounds for warnings."""
 
     def declares_harmless(self) -> bool:
         """Return whether the model may have effects outside itself, such as on a file."""
@@ -251,7 +251,7 @@ class SeedHunter(ABC, Generic[R, F]):
     def examine(
         self, run: R, seed: int | None = None, run_number: int = 0, shrunk: R | None = None
     ) -> F:
-        """Return the finding of a run's leading failure. A worker may have `shrunk` it already."""
+        """Shrink and confirm a run's first failure. Pass `shrunk` if it has already been shrunk."""
         finding = self.confirm(self.shrink(run) if shrunk is None else shrunk)
         is_weakened = self.may_lose_cycle and finding.outcome.suspected
         if is_weakened and (whole := self.confirm(run)).outcome.failed:
@@ -261,8 +261,9 @@ class SeedHunter(ABC, Generic[R, F]):
 
 
 def best_finding(findings: Iterable[F], name: str) -> F | None:
-    """Return a finding for property `name`. Prefer a confirmed violation, then one shrunk for
-    it.
+    """Return a finding for the property `name`.
+
+    Prefer a confirmed violation, and then a finding that was shrunk for this property.
     """
     return min(
         (finding for finding in findings if name in finding.result.properties),

@@ -21,9 +21,9 @@ from .bursts import USUAL_LIMITS, longest_burst
 LENGTH = MAX_LONG_LIMIT + 2  # `len(queue) > LIMIT` lets one more in
 # One seed for each pattern. All are among the first 20, and none is used by `bursts.py`.
 SEEDS = 3, 8, 11, 13, 16, 18
-# `SEEDS` recur with these periods, because `--seed` skips the low seeds. If the code has a large
-# limit, they recur in any 200 runs, and otherwise once in the default number of runs. Prime periods
-# avoid coinciding with other special runs.
+# `SEEDS` repeat with one of these periods, since `--seed` may skip the low seeds. The short period
+# applies if the code has a large limit. The long one fits once into the default number of runs.
+# Both are prime, to avoid coinciding with other special runs.
 PERIOD = 199
 PERIOD_WITHOUT_LIMITS = 1_999
 STEPS_PER_REPEAT = 20  # on average; a burst that takes more is cut short
@@ -60,7 +60,9 @@ def is_long(repeats: int) -> bool:
 
 
 class Repeats:
-    """Counts the repeats of a long burst, while a node grows or a known limit lies ahead."""
+    """An iterator over a long burst's repeats. It stops early if no node grows and no limit is
+    ahead.
+    """
 
     def __init__(
         self,
@@ -131,7 +133,7 @@ def find_threshold(
 
 
 def growth_note(names: Iterable[str], repeats: int = LENGTH) -> str:
-    """Return the line in which a pass names the attributes that were `still_growing`."""
+    """Return the report's note on attributes that were still growing when a burst ended."""
     shown = sorted(names)
     if len(shown) > NAMED_ATTRIBUTES:
         shown[NAMED_ATTRIBUTES - 1 :] = [f"{len(shown) - NAMED_ATTRIBUTES + 1} more"]

@@ -68,8 +68,8 @@ class UndisturbedPaths:
             has_tick |= takes_time
             if 0 <= target < self.count and not self.disturbs[step]:
                 edges.append((step, target, self.duration(step, state) if takes_time else 0))
-        # The graph has an edge for a tick that is blocked, but none for a tick that leaves the
-        # state unchanged. Add that self-loop, since time passes in it.
+        # The graph records a blocked tick, but omits a tick that leaves the state unchanged. So a
+        # missing tick is a self-loop. Add it, since time passes in it.
         if self.tick and not has_tick:
             edges.append((len(self.model.steps) - 1, state, self.tick))
         return edges
@@ -81,7 +81,7 @@ class UndisturbedPaths:
 
     @cached_property
     def longest(self) -> Sequence[float]:
-        """By state: the microseconds of the longest undisturbed path into it.
+        """For each state, the microseconds of the longest undisturbed path that ends there.
 
         The value is infinite if such a path can go round a cycle that takes time.
         """
@@ -116,7 +116,10 @@ class UndisturbedPaths:
         return longest
 
     def overdue(self, deadline: int) -> Iterator[int]:
-        """Yield the overdue states, except those where fairness still requires a disturbance."""
+        """Yield the overdue states, except those in which a fair disturbance is enabled.
+
+        Fairness requires such a disturbance to happen, and the deadline then starts again.
+        """
         steps = enumerate(self.model.steps)
         owed = {index for index, step in steps if self.disturbs[index] and step.kind.is_fair}
         for state, time in enumerate(self.longest):

@@ -118,7 +118,7 @@ class LivenessResult:
     has_fair_execution: bool = True
 
     def merge_into(self, counterexamples: dict[str, Counterexample]) -> frozenset[str]:
-        """Copy this result's paths into `counterexamples`, unless that has one at least as short.
+        """Copy each counterexample into `counterexamples`, unless one at least as short is there.
 
         Return the names of this result's properties whose path is not proved to be the shortest.
         """
@@ -172,7 +172,8 @@ def check_liveness(
             result.lower_bounds[prop.name] = refutation.lower_bound
             findings.record(graph.model, {prop.name: refutation.best})
             findings.publish()
-    # If the constraint cuts every fair execution short, the properties hold only vacuously.
+    # If the state constraint cuts every fair execution short, no execution is left that could
+    # violate the properties. They then hold only vacuously.
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
     return result
@@ -281,7 +282,8 @@ class Refutation:
                         exits.append((model.steps[step], state))
             if any(prop.traps.may_rest(model, graph.vector(state)) for state in scc):
                 return False
-            # An exit is harmless if a step constraint blocks it, as for a tick that must wait.
+            # The SCC is still a trap if a step constraint blocks each step that would leave it,
+            # such as a tick that must wait.
             if not all(failed_constraint(step, graph.vector(state)) for step, state in exits):
                 return False
             return bool(prop.traps.fails_in(model, [*map(graph.vector, scc)]))
@@ -346,9 +348,10 @@ class Refutation:
 
         @cache
         def pending(state: int) -> frozenset[int]:
-            """Return the state's enabled fairness classes, plus VISIT unless it is `wanted`.
+            """Return the fairness classes (groups of steps) that are enabled in a state.
 
-            A fair cycle can avoid starving VISIT only by passing through a wanted state.
+            The artificial class VISIT is enabled in every state but the `wanted` ones, and is never
+            taken. A fair cycle must take or disable each class, so it must visit a wanted state.
             """
             classes = region.pending(state)
             return classes if graph.contains(wanted, state) else classes | {VISIT}

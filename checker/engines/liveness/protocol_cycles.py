@@ -12,14 +12,14 @@ from .sccs import cyclic_sccs
 
 
 def count_cycles(search: Search) -> tuple[list[int], int, int]:
-    """Return the states on cycles of node steps where no move remains, and two counts of cycles.
+    """Find the strongly connected components (SCCs) of the steps that nodes take.
 
-    A *move* is a step of the environment. A slot (state variable) is *busy* while it holds pending
-    work. A strongly connected component (SCC) of node steps *starves* a slot that is busy in all
-    its states, if none of its steps processes (*serves*) that work. The counts are:
+    A *move* is a step of the environment. An SCC *starves* a slot (state variable) if the slot has
+    pending work in all its states, and none of its steps processes (*serves*) that work. Returns:
 
-    * `unfair_cycles`: the SCCs that starve a slot when no move remains.
-    * `waiting_cycles`: the SCCs that starve no slot, while moves remain but all are disabled.
+    * the states on cycles of node steps where no move remains;
+    * `unfair_cycles`, the number of SCCs that starve a slot when no move remains;
+    * `waiting_cycles`, the number that starve no slot, while moves remain but all are disabled.
     """
     edges = search.graph.edges
     steps = search.model.steps

@@ -24,11 +24,12 @@ class Edge(NamedTuple):
 
 
 class Goal(NamedTuple):
-    """The target of the next segment of a fair cycle that is being built.
+    """What the next segment of a fair cycle must achieve, while that cycle is being built.
 
-    The segment must settle one class in `pending` or `lost`. If both are empty, it must return to
-    `end`, the state in which the cycle began. A class in `pending` has been enabled in every state
-    so far, and never taken. A class in `lost` delivers a message that the cycle has lost.
+    The segment must take or disable a class in `pending`, or take a class in `lost`. If both are
+    empty, it must return to `end`, where the cycle began. A class in `pending` has been enabled in
+    every state so far, and never taken. A class in `lost` delivers a message that the cycle has
+    lost.
     """
 
     pending: frozenset[int]  # classes to take or to disable
@@ -36,15 +37,15 @@ class Goal(NamedTuple):
     end: int
 
     def is_met(self, region: FairRegion, edge: Edge) -> bool:
-        """Return whether `edge` discharges an obligation or, with none left, closes the cycle.
+        """Return whether `edge` meets this goal, and so ends the segment.
 
-        `edge.taken` is the class of its step. `region.pending` gives the classes that are enabled
-        in a state.
+        It must take a class in `pending` or `lost`, or disable a class in `pending`. If both are
+        empty, it must close the cycle.
         """
         if not self.pending and not self.lost:
             return edge.target == self.end
         is_taken = edge.taken in self.pending or edge.taken in self.lost
-        # Weak fairness also excuses a pending class once it is disabled. Fair loss does not.
+        # Disabling a class suffices only for `pending` (weak fairness), not for `lost`.
         return is_taken or not self.pending <= region.pending(edge.target)
 
 

@@ -1,1 +1,1 @@
-"""Breadth-first search in pure Python, with each step memoized on the slots that it reads."""
+"""Search breadth first in pure Python, caching each step's result by the values that it reads."""

@@ -180,7 +180,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             error = self.reference_error(failed, self.states[i], cause)
             raise StepFailed(failed, self.current_step, *self.path(i), error) from cause
         i = self.current_state
-        # `record_edges` also checks a quiescent state, so call it there even if no edges are kept.
+        # `record_edges` also checks the properties of quiescent states. So call it for a state that
+        # no node step changes, even if no edges are kept.
         if self.keeps_edges or self.admissions.awaited or not is_active:
             self.record_edges(i, steps, targets, is_active)
         return i + 1
@@ -275,7 +276,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             self.index_invariants()
 
     def reference_error(self, step: Step, row: Row, cause: Exception) -> Exception:
-        """Return the exception that `fire` raises for this step, or `cause` if it raises none."""
+        """Rerun a failed step without caches, and return its exception, or `cause` if it has
+        none.
+        """
         try:
             fire(self.model, step, self.state(row))
         except Exception as raised:
@@ -315,9 +318,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
 
 def task(model: Model, context: SearchContext) -> tuple[object, ...]:
-    """Return a key for the initial states, properties, constraints and symmetry of a search.
+    """Return a key for a search's initial states, properties, constraints and symmetry.
 
-    The key stays the same if the model is rebuilt with only more steps.
+    Rebuilding the model with more steps keeps the key, so the search can then be resumed.
     """
     parts = (*model.properties, *model.constraints, context.symmetry)
     return model.initial_states, *map(id, parts)

@@ -149,7 +149,7 @@ def memoize(
 
 
 def tables_key(group: StepGroup, footprint: Footprint) -> Hashable:
-    """Return the key of the tables of reactions that an action has with this footprint."""
+    """Return the key in `MemoTables.reactions` for an action with this footprint."""
     return group.key, footprint.takes, footprint.reads, footprint.appends, footprint.emptiness_only
 
 
@@ -177,8 +177,9 @@ class MemoTables(Translation):
         self.append_results: dict[tuple[Slot, str], AppendCache] = {}
         # (action, accessed slots) -> identity of the received message -> table of reactions.
         self.reactions: dict[Hashable, dict[str, Reactions]] = {}
-        # (`id` of a table of reactions, key) -> the effects, if one outcome is disabled for good.
-        # Reactions omit that fact, but the compiled engine's partial-order reduction needs it.
+        # (`id` of a table of reactions, key) -> the effects of all outcomes, if one is permanently
+        # disabled. Reactions omit disabled outcomes, but the compiled engine's partial-order
+        # reduction needs that fact.
         self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
         # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
         self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
@@ -339,8 +340,8 @@ class MemoTables(Translation):
                 case = action, True, Footprint(), partial(reraise, error), {}, None, 0
             if case is not None:
                 cases.append(case)
-            # A constraint (a condition on the source state) prunes even a disabled step, so the
-            # action keeps a case that never fires.
+            # A step's constraint must be checked even if the step is disabled. So the action keeps
+            # a case that never fires.
             elif action.step.constraints:
                 # The key function `len` is a filler, and is never called.
                 cases.append((action, True, Footprint(), len, NEVER_ENABLED, None, 0))

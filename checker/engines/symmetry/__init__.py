@@ -9,6 +9,6 @@ renamed state behaves like the original and has the same properties. That is ver
   input must give the swapped result (`orbits.py`).
 * The built-in steps treat all names alike, except in the cases that `reduction.py` refuses.
 
-Only the key in the visited set is canonical (`canonical.py`). Each state is stored and expanded as
+The visited set holds one key per orbit (`canonical.py`), but each state is stored and expanded as
 it was found. So traces are real executions, and breadth-first search still finds the shortest.
 """

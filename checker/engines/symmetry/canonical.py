@@ -120,15 +120,15 @@ class Symmetry:
         return images
 
     def add_signatures(self, orbit: range) -> None:
-        """Fill in `signatures` for the new value ids `orbit`, with a weight per value and name.
+        """Give each (value, name) pair a weight in `signatures`, for the new value ids `orbit`.
 
-        The weight is random, and stands for the name's role in the value. It is copied to every
-        (value, name) pair that swaps can reach, so it does not depend on the naming. Zero means
-        that a pair has no weight yet.
+        The weight is random, and stands for the name's role in the value. All renamings of a pair
+        get the same weight, so it does not depend on the naming. Zero means no weight yet.
         """
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
-        # Each (value, name) pair is a renaming of a pair with `orbit[0]`, so start only from those.
+        # Swaps can reach every (value, name) pair from a pair whose value is `orbit[0]`. So start
+        # only from that value.
         for start in range(len(self.names)):
             weight = 1 + self.random.getrandbits(SIGNATURE_BITS)
             stack = [(orbit[0], start)]

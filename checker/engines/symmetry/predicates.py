@@ -77,7 +77,7 @@ class PredicateCheck(Equivariance):
         self.predicates = tuple(map(self.verifying, predicates))
 
     def observe_images(self) -> None:
-        """Add to `projections` every slot to which a swap maps an observed slot.
+        """Extend `projections`, so that if predicates see a slot, they see its renamings too.
 
         If an earlier build of the model found the classes too coarse, whole values are observed.
         """
@@ -109,8 +109,8 @@ class PredicateCheck(Equivariance):
             self.verify((scope, [intern(slot, values[n]) for slot, n in positions.items()]))
             return function(values)
 
-        # Engines cache a predicate's results by the projections of its input. The class is used as
-        # the projection, so that such a cache never answers an input that still needs verifying.
+        # Engines cache a predicate's results by what `project` returns. Returning the value's class
+        # makes each new combination of classes miss the cache, so that it is verified.
         def project(slot: Slot, value: Any) -> int:
             return self.class_of(intern(slot, value))
 

@@ -115,7 +115,7 @@ def require_applicable(layout: NetworkLayout, selected: Collection[str]) -> None
             raise SymmetryUnavailable(
                 f"it is unsound for the liveness property {name}; select the others with --property"
             )
-    # A renaming would change the order of events in this built-in step.
+    # A link that goes down returns its messages in sorted order, which depends on node names.
     if net.order == "any" and any(
         layout.has_handler(sender, "returned") for sender, _ in layout.breakable_links
     ):

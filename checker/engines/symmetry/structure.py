@@ -119,8 +119,8 @@ class Automorphism:
         if not budget.is_keyed:
             return [0]
         limits = budget.limits
-        # A counter with limit 0 maps to itself, since its image may be absent. It only forbids
-        # faults on some nodes or links, so the limit of each node or link is compared instead.
+        # A counter with limit 0 only forbids faults on some nodes or links, and may have no
+        # counterpart. So it maps to itself, and the limit of each node or link is compared instead.
         images = [budget.key(self.swap(key)) if limit else key for key, limit in limits.items()]
         places = product(self.layout.nodes, repeat=1 if budget.name == "crashes" else 2)
         if [*map(limits.get, images)] != [*limits.values()] or any(

@@ -41,7 +41,7 @@ def may_be_header(first: Sequence[str], rest: Rows) -> bool:
         return True
     if not names.isdisjoint(first[:2]):
         return False
-    # Among n3 and n4, the line `n1 n2` is just a link apart from the others.
+    # Names like the others suggest a link, not a header: `n1 n2` above `n3 n4` is an isolated link.
     return pattern(first[0]) != pattern(first[1]) or pattern(first[0]) not in map(pattern, names)
 
 

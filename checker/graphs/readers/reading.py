@@ -104,7 +104,8 @@ def parse(text: str) -> tuple[nx.Graph[Any], str | None]:
         return parse_node_link(text)
     for name, (start, reader) in OTHER_FORMATS.items():
         if re.search(rf"^[ \t]*{start}", text, re.MULTILINE | re.IGNORECASE):
-            # Only nodes and links are copied, since GraphML cannot hold every attribute.
+            # The suggested command copies only nodes and links, since GraphML cannot hold every
+            # attribute.
             raise ValueError(
                 f"looks like {name}; convert it with networkx: nx.write_graphml("
                 f"nx.Graph(nx.to_dict_of_lists(nx.{reader}(FILE))), 'site.graphml')"

@@ -29,7 +29,7 @@ from .settings import NetworkHunt
 
 MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take all steps
 MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
-CHEAP = 100  # bursts at larger limits come only in every other lap of the patterns
+CHEAP = 100  # larger limits are tried only in every other lap (rotation) through the patterns
 CROWD_MARGIN = 2  # `len(table) > LIMIT` lets one more in
 EXACT_LAPS = 3  # in every third lap through the patterns, bursts end exactly at a limit
 SPARE_MOVES = 8  # room for the moves that follow a burst
@@ -69,7 +69,10 @@ class BurstSettings:
         return Burst(turn, length, dict.fromkeys(self.budgets, budget_for(limit)))
 
     def draw_limit(self, lap: int, rng: Random) -> int:
-        """Draw a limit. Only even laps exceed `CHEAP`, since such bursts cost dozens of runs."""
+        """Draw a limit for a burst. `lap` counts the completed rotations through the patterns.
+
+        Only even laps draw limits above `CHEAP`, since such bursts cost dozens of runs.
+        """
         if lap % 2:
             return bursts.draw_limit([each for each in self.limits if each.value <= CHEAP], rng)
         bounds = bursts.tried_values(each for each in self.limits if each.is_bound)
@@ -131,7 +134,7 @@ def burst_settings(
 
 
 def has_room(network: Network, limits: Sequence[Limit]) -> bool:
-    """Return whether the network allows so many moves that a burst goes beyond a usual run."""
+    """Return whether the network allows enough moves for a burst to outdo a usual run."""
     values = bursts.tried_values(limits)
     nodes = network.initial_nodes()[0].values()
     acts = any(hasattr(kind_of(node), "actions") for node in nodes)
@@ -143,9 +146,7 @@ def has_room(network: Network, limits: Sequence[Limit]) -> bool:
 
 
 def open_bounds(hunt: NetworkHunt, hooks: NetworkHooks) -> Iterator[str]:
-    """Yield the names of the library's bounds that the user has not set and a parameter can
-    raise.
-    """
+    """Yield the name of each library bound that a parameter can raise, unless the user set it."""
     function = hunt.factory.function
     plain = function_of(function)
     is_library = plain is not None and hooks.hides_file(plain.__code__.co_filename)

@@ -61,7 +61,8 @@ GraphRun: TypeAlias = FastRun | SearchedRun
 T = TypeVar("T")
 
 SHRUNK_PER_KIND = 2  # fewer than for a scenario, since each takes seconds
-# Graphs count as smallest up to the least size of `--nodes`, clamped to this range.
+# A graph is among the *smallest* if it has at most n nodes, where n is the lowest value of
+# `--nodes`, clamped to this range.
 SMALLEST_NODES = range(3, 7)
 # The fraction of the smallest graphs that also get a search, which costs as much as 100 runs.
 SEARCHED_SHARE = 1 / 16
@@ -100,7 +101,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         ] = {}  # cached by the amount of code that was scanned
 
     def guarded(self) -> AbstractContextManager[None]:
-        """Only make the model's imports available. Each run verifies the purity checks itself."""
+        """Return a context that only enables the model's imports. Each run checks purity itself."""
         return self.system.imports()
 
     def guards(self) -> Iterator[Guards]:
@@ -168,8 +169,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return latest
 
     def any_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
-        """Return a run with bursts if it is the seed's turn and they finish, or else a usual
+        """Return the seed's run: with bursts if the seed is due for them, and otherwise a usual
         run.
+
+        A usual run also replaces a run with bursts that is discarded.
         """
         settings = self.system.bursts
         if settings is None or not is_bursty(seed, settings.period):
@@ -215,10 +218,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return None
 
     def why_no_crowd(self, settings: BurstSettings, name: str) -> str:
-        """Return a note if the model fails with the bound `name` just one above its default, or "".
+        """Return why large values of the bound `name`, such as subscribers, are untested, or "".
 
-        A model written for one subscriber fails with two. Its failure with many is then no
-        overflow.
+        They are untested if the model already fails at one above the default. For example, a model
+        written for one subscriber fails with two, so its failure with many shows no overflow.
         """
         size = settings.crowds[name] + 1
         burst = settings.crowd(name, size)

@@ -123,8 +123,8 @@ class LongBurstHunter:
         probe("steady", (Recipe((key,)) for key in inputs))
         if not layout.policy.is_fifo and layout.clock is None:
             probes += [Probe("late", p.recipe._replace(delays_first=True), p.grown) for p in probes]
-        # Keep only two publishing moves. They differ only in broker and topic, and the first use
-        # the usual topic.
+        # Keep only the first two publishing moves, which use the usual topic. The others differ
+        # only in broker and topic.
         inputs[:] = [key for key in inputs if key not in events[2:]]
         pairs = [*permutations(inputs, 2)]
         pairs = [(a, b) for a, b in pairs if a not in events or b not in events]
@@ -227,10 +227,10 @@ class LongBurstHunter:
 def most_telling(probes: Sequence[Probe], events: Sequence[Key], has_limit: bool) -> list[Recipe]:
     """Return the recipes that deserve a long burst, the simplest first.
 
-    For each pattern, recipes are chosen to cover every attribute that grows. A recipe without a
-    pattern is more complex, so it is chosen only if it grows a new attribute. Spare seeds go to
-    other moves with the same effects. If nothing grows but the code has a large limit, each pattern
-    gets one burst.
+    For each pattern of repetition, such as "steady", recipes are chosen until they cover every
+    attribute that grows. A recipe without a pattern is more complex, so it must grow an attribute
+    that no chosen recipe grows. Any room left goes to other moves with the same effects. If nothing
+    grows but the code has a large limit, each pattern gets one burst.
     """
     steady = {(p.recipe.repeated, p.grown) for p in probes if p.pattern == "steady"}
     covered: dict[str, set[str]] = {"": set()}  # by pattern; "" has the attributes of all

@@ -14,9 +14,9 @@ FEW_NODES_SIZES = 4  # a seed that `has_few_nodes` uses one of this many smalles
 
 
 def has_few_nodes(seed: int) -> bool:
-    """Return whether a timed seed gets a small graph, as most early seeds in every 64 do.
+    """Return whether this seed's timed run uses a small graph, since a large one takes seconds.
 
-    A large timed run takes seconds.
+    Most of the first 32 seeds in every 64 do.
     """
     return seed % 64 < 32 and seed % 16 != 9
 

@@ -52,7 +52,7 @@ class ModelRun(Script):
         """Make the run, within `running.guarding()`. Raises FailedRun."""
 
     def graph(self) -> Graph:
-        """Return the neighbours of each broker in the first tree."""
+        """Return the neighbours of each broker in the initial tree, before any move."""
         parents = self.first_parents
         return {b: [c for c in parents if parents[c] == b or parents[b] == c] for b in parents}
 

@@ -117,10 +117,10 @@ class AccessTable:
 
 
 class Visibility:
-    """Which changes of a slot an invariant or goal can observe.
+    """Tells which changes of a slot an invariant or goal can observe.
 
-    Each predicate gets a pseudo slot, which a step writes if it changes anything that the predicate
-    reads. All such steps then conflict, so every order of them is explored.
+    Each predicate gets an imaginary *pseudo slot*. A step writes it if it changes anything that the
+    predicate reads. All such steps then conflict, so every order of them is explored.
     """
 
     def __init__(
@@ -154,8 +154,9 @@ class Visibility:
         The pseudo slots are numbered after the real slots. `classes` gives equal numbers to the
         values that a predicate cannot tell apart.
         """
-        # A step can change a FIFO channel without reading it, and its accesses may depend only on
-        # what it reads. So every change of such a channel counts as visible.
+        # Every change of a FIFO channel counts as visible. A step can change the channel without
+        # reading it, and the reduction is sound only if a step's accesses depend only on what it
+        # reads.
         is_fifo = self.slots[slot].append is extend
         observers = (
             pseudo_slot

@@ -32,8 +32,9 @@ from .stubborn import StubbornSets
 SAMPLE_STATES = 48
 MAX_EXPLORED_RATIO = 0.7  # the reduction must keep less than this fraction of sampled transitions
 MIN_GAIN = 4  # unreduced states per reduced state, up to the same depth
-# A reduced search may visit this many states per unit of gain. A state costs far more here than in
-# the compiled engine, so only a large gain justifies a long search.
+# A reduced search may visit this many states times its gain (unreduced states per reduced state). A
+# state costs far more here than in the compiled engine, so only a large gain justifies a long
+# search.
 STATES_PER_GAIN = 2_500
 MAX_REDUCED_STATES = 200_000
 MAX_SHORTENING_STATES = 100_000  # the limit for the unreduced search as it seeks shorter traces
@@ -135,7 +136,7 @@ def is_too_large(unreduced: Exploration, max_states: int | None) -> bool:
 def finish_reduced(
     tables: MemoizedSearch, unreduced: Exploration, observe: Callable[[Progress], None] | None
 ) -> Exploration:
-    """Run the postponed reduced search, after the search behind `unreduced` proved too large.
+    """Run the postponed reduced search, after the unreduced one ran out of states or memory.
 
     `tables` is a search that has not started. It supplies the memo tables and the user's limits.
     """

@@ -95,7 +95,7 @@ class ReducedSearch(ReferenceSearch):
     def result(
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
-        """Return the result. It is incomplete if the record of dependencies has grown."""
+        """Return the pass's result, which is incomplete if the pass learned a new dependency."""
         self.context.findings.record_failure(
             self.model, failed
         )  # recorded now, since the caller may discard this result
@@ -125,7 +125,7 @@ def search_to_fixed_point(
     """Repeat the reduced search until a pass learns no new dependency, or stops early.
 
     `full` is the paused, unreduced search whose tables are shared, and `sets` records the
-    dependencies. `max_states` limits each pass, and `allowance` all passes together.
+    dependencies. `max_states` limits each pass. `MAX_FULL_PASSES` limits their total work.
     """
     allowance = MAX_FULL_PASSES * max_states
     while True:

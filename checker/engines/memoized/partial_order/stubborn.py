@@ -37,7 +37,8 @@ class StubbornSets:
         self.conflicts = cache(self.find_conflicts)
 
     def select(self, row: Row, successors: Mapping[int, Row]) -> list[int]:
-        """Record a state, and return the enabled steps of its smallest stubborn set.
+        """Record the accesses in a state, and return the enabled steps of its smallest stubborn
+        set.
 
         `successors` holds the result of every enabled step.
         """

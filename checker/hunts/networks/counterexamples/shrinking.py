@@ -39,7 +39,8 @@ FINAL_BUDGET = 10_000  # for dropping steps
 NODE_COST = 8  # the steps charged per node, for building it and trying its disabled moves
 SMALL = 8  # up to this many nodes, a hunt costs less than a few edits of a large run
 QUICKLY_COMPILED = 32  # above this many nodes, shrinking on is quicker than confirming the run
-# A run with a long pause is charged as little as an eighth of its steps, or it would get few tries.
+# The steps of a run with a long pause are divided by up to this before they are charged to a
+# budget. Otherwise few candidates could be tried.
 MOST_DISCOUNT = 8
 SCHEDULES = 12  # the new random schedules for each small candidate, once nothing else helps
 
@@ -191,15 +192,17 @@ class Shrinker:
                         break
 
     def runs_of(self, script: Script, schedules: int) -> Iterator[FastRun]:
-        """Yield runs of the script's moves under `schedules` new schedules. With 0, replay it as
-        is.
+        """Yield runs of the script's moves under `schedules` new random schedules.
+
+        If `schedules` is 0, replay the script as it is.
         """
-        # An edit can make a run endless.
+        # Limit the steps, since an edit can make a run endless.
         max_steps = 2 * self.best.length + 100
         if not schedules:
             yield self.runner.follow(script.graph, script.steps, max_steps)
         elif REST in script.steps:
-            # An edit may add messages, and waiting for rest would deliver them too soon.
+            # Also try the script without its waits for rest (`REST`). An edit may add messages,
+            # which those waits would deliver too soon.
             hurried = [step for step in script.steps if step != REST]
             yield self.runner.follow(script.graph, hurried, max_steps)
         for _ in range(schedules):
@@ -208,7 +211,7 @@ class Shrinker:
     def hunt_below(self) -> bool:
         """Try new runs with one node fewer, then two fewer, and return whether a run was adopted.
 
-        A failure may need an odd or an even number of nodes.
+        Both sizes are tried since a failure may need an odd or an even number of nodes.
         """
         smaller = range(self.fewest_nodes, len(self.best.graph))
         return self.hunt(smaller[-1:], HUNT_BUDGET) or self.hunt(smaller[-2:-1], SHORT_HUNT_BUDGET)

@@ -78,9 +78,9 @@ class TimedShrinker(Shrinker):
     def close_sooner(self) -> None:
         """Make a run that ends in a cycle reach that cycle sooner after its last move.
 
-        Random delays keep states from repeating, so they are replaced by fixed delays. The failure
-        may need the first few random delays. The number kept doubles with each try, so no budget
-        applies.
+        Random delays keep states from repeating, so the later ones are replaced by fixed delays.
+        The failure may need the first few, so each try keeps twice as many steps. That takes few
+        tries, and needs no budget.
         """
         run = self.best
         if run.loop is None or self.is_small_enough():
@@ -104,7 +104,8 @@ class TimedShrinker(Shrinker):
         self.use(None)
         runner = self.runner
         followed = runner.follow(best.graph, best.steps, None)
-        # The failure may need delays that keep varying, and the script ends too soon for that.
+        # Also try new random schedules. The failure may need delays that keep varying after the
+        # recorded steps end.
         drawn = (runner.improvise(best.graph, best.steps, n, None) for n in range(8))
         return next(filter(self.is_alike, chain([followed], drawn)), None)
 

@@ -53,7 +53,8 @@ Way = tuple[tuple[int, ...], State]
 # only the step for connection 0 reveals that the model needs further connections.
 VARIANT_ARGUMENTS = ("way", "which", "move", "message", "connection")
 DETOURS = 500  # how many states the search may visit beyond one for each step of the run
-# The most copies of a cycle. The flags for timer resets may need one to settle, and two to repeat.
+# The most times that a run's final cycle is replayed. The compiled state also has flags for timer
+# resets, which may need one lap to settle and two more to repeat.
 CYCLES = 3
 
 

@@ -146,7 +146,8 @@ def activity_claims(
     """
     layout = running.layout
     receivers = {name for name, event in layout.handler_calls.counts if event == "receive"}
-    # Synchronous messages need no step, and a constraint that allows none has its own warning.
+    # A run without steps still refutes the warning if it delivered synchronous messages. So does a
+    # run that a constraint cut short, which gets its own warning.
     yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
     if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
         is_left_out = group.isdisjoint(layout.nodes)  # by the model's function
@@ -193,8 +194,8 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
             yield never_happens(key), is_excused(key)
     for key in taken:
         yield never_happens(key), True
-        # A move such as a crash enables its opposite, the restart. Count both, as few runs draw
-        # both.
+        # A move such as a crash enables its opposite, the restart. Count the opposite as having
+        # happened too, since few runs draw both.
         if key[0] in UNDONE_BY and running.layout.net.at_most > 1:
             undoing = UNDONE_BY[key[0]], key[1], ""
             if undoing[0] in actions.bare or undoing in actions.optional:

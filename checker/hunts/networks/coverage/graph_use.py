@@ -160,8 +160,8 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[CodedW
     """
     topology = hunt.topology
     built = largest.network.initial_nodes()[0].keys()
-    # Omitting all but the largest component needs no warning: the guide advises it, and the report
-    # states it.
+    # Do not warn if the network keeps the graph's largest component. The guide advises dropping the
+    # other components, and the report says so.
     omits_only_islands = topology is not None and topology.largest_group <= built
     if len(built) < (size := len(hunt.sample(hunt.nodes[-1]))) and not omits_only_islands:
         yield CodedWarning(

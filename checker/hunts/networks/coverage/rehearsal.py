@@ -46,7 +46,8 @@ from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.warning_codes import CodedWarning
 
 NODES = 3  # the preferred size; with two nodes, a property of two named nodes would cover all
-# The size rehearsed of a large topology; a guarded node takes milliseconds to start.
+# The number of nodes rehearsed from a huge graph. Each takes milliseconds to start under the
+# guards.
 PART_NODES = 16
 RUNS = 2  # few, since even the shortest hunt makes these runs
 STEPS = 60  # per run, including long pauses; a guarded step costs as much as dozens of plain steps
@@ -67,9 +68,9 @@ def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[CodedW
 
 
 def has_flawless_part(hunt: NetworkHunt, largest: NetworkSystem) -> bool:
-    """Return whether a small part of a huge topology rehearses without any warning.
+    """Return whether a small subgraph of the user's huge graph rehearses without any warning.
 
-    The model need not work on a part, so only a rehearsal of the whole may report warnings.
+    The model need not work on a subgraph, so warnings are reported only from the whole graph.
     """
     if hunt.topology is None or hunt.topology.is_fixed or hunt.nodes[0] <= MAX_NODES:
         return False

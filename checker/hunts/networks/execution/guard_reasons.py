@@ -61,9 +61,10 @@ def why_guarded(
 
 
 def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[CodedWarning]:
-    """Describe the places where set order escapes the checker, without consequence or advice.
+    """Return a warning for each kind of place where the checker cannot control a set's order.
 
-    The usual consequence and advice may not apply under the guards.
+    The warnings give only the cause. Their usual consequence and advice may not apply under the
+    guards.
     """
     worded = {kind.reworded(CAUSES[kind]): at for kind, at in places.items() if at}
     return holes.describe(worded, unreadable)

@@ -74,7 +74,8 @@ from .guard_reasons import class_change, why_guarded
 from .running_network import RunningNetwork
 from .watching import CallWatch, NeedsGuards, audit
 
-OWN_COPIES = Learned(properties_change_arguments=True)  # so that no run asks for a rebuild
+# Give properties copies of the nodes from the start, so that no run asks for a rebuild.
+OWN_COPIES = Learned(properties_change_arguments=True)
 MAX_NAMESAKES = 64  # a `ModelCode` is replaced after more redefinitions of one class than this
 MAX_KINDS_OF_CODE = 16  # the most cached `ModelCode`s; each call of a model may define new classes
 
@@ -200,9 +201,7 @@ class ModelCode:
             yield self.classes.guards
 
     def set_warnings(self, **options: Any) -> list[CodedWarning]:
-        """Return the source's warnings about set order. `options` go to the global
-        `set_warnings`.
-        """
+        """Return the warnings about set order from the global `set_warnings`, given `options`."""
         if (classes := self.classes) is None:
             return [*set_warnings(self.builder.system.network, **options)]
         initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
@@ -231,8 +230,8 @@ class ModelCode:
         states = network.initial_nodes()
         chosen = states[scripts.choose(states) if len(states) > 1 else 0]
         validate_nodes(chosen)
-        # The initial states that were not chosen matter only for their classes, which decide the
-        # slots.
+        # Keep one initial state for each combination of node classes. The states that were not
+        # chosen matter only because their classes decide which state variables exist.
         by_classes = {tuple(map(kind_of, nodes.values())): nodes for nodes in states}
         del by_classes[tuple(map(kind_of, chosen.values()))]
         states = [chosen, *by_classes.values()]
@@ -246,7 +245,8 @@ class ModelCode:
             objects = live = LentObjects(classes, scripts.choose, compares_copies=False)
             classes.guards.live_call = None if self.is_cleared else self.watch
             states = [{name: live.launch(name, v) for name, v in each.items()} for each in states]
-            # The source does not show which messages hold a set, so the first one starts the watch.
+            # Start watching calls when a message first holds a set, since the source does not show
+            # which messages do.
             live.wire.on_set = partial(setattr, classes.guards, "live_call", self.watch)
         elif classes is not None:
             # A state remembers its node's arguments for a restart, so graphs cannot share one.
@@ -404,7 +404,10 @@ class Launcher:
 
 
 def only_samples(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
-    """Yield one warning per place, so that the texts do not depend on the order of seeds."""
+    """Warn that only some orders of a set are tried, once for each place in the code.
+
+    Places are not combined, so that the texts do not depend on the order of seeds.
+    """
     return (sample_warning([place]) for place in places.get(SOME_ORDERS, ()))
 
 

@@ -49,7 +49,7 @@ from .actions import Actions, Key
 LOCAL_ACTIONS = frozenset({"deliver", "timeout", "act"})  # they change no link, and crash no node
 # For each action, the node's method that lists the timers or actions to choose from.
 QUERIES = {"timeout": "timers", "early": "timers", "act": "actions"}
-# The steps for which a `PendingCrash` waits, since it can interrupt only a handler that sends.
+# How many steps a `PendingCrash` waits for a handler that sends. It can interrupt no other handler.
 CRASH_STEPS = 8
 WHOLE_STARTS = 3  # the runs with no crash in `start`, for each run with such a crash
 # A crash never interrupts these actions: most call no handler, and the rest are crashes themselves.
@@ -269,9 +269,7 @@ class RunningNetwork:
             self.listener(changed, visible)
 
     def report_to(self, gauge: Gauge) -> None:
-        """Let `gauge` measure how near the nodes come to their code's limits, now and after
-        steps.
-        """
+        """Let `gauge` measure, from now on, how near the nodes come to the limits in their code."""
         if len(gauge.near) < len(gauge.limits) and not self.has_ended:
             self.gauge = gauge
             self.measure(gauge, self.layout.nodes)
@@ -283,7 +281,7 @@ class RunningNetwork:
                 gauge.observe(node.restore() if is_snapshot(node) else node)
 
     def catch_up(self) -> None:
-        """Call the invariants that have skipped the latest steps."""
+        """Evaluate the costly invariants, which are not called after every step."""
         self.monitors.invariants.catch_up(self.state)
 
     # ---- what is enabled -------------------------------------------------------------------------
@@ -369,7 +367,10 @@ class RunningNetwork:
     def go_round(
         self, position: int, repeat: Callable[[GraphStep], object]
     ) -> Iterator[SparseState]:
-        """Yield each state of the cycle from `position`, and then `repeat` its step."""
+        """Go round the cycle `steps[position:]` again, and yield the state before each step.
+
+        `repeat` is called to take each step.
+        """
         for step in self.steps[position:]:
             if step != REST:
                 yield self.state
@@ -403,6 +404,6 @@ def node_form(state: NodeState) -> Hashable:
         return identity(state)
     node.restore()
     attributes = node.live.form()
-    # Even without a clock, the model's states tell the durations apart.
+    # Include the timers' durations: the compiled model distinguishes them even without a clock.
     timers = frozenset((name, repr(seconds)) for name, seconds in node.live.timers.items())
     return attributes, timers, state.links, state.up, state.clocks

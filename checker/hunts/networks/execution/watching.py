@@ -50,9 +50,9 @@ class DrawnOrders(BuiltOrders):
         if usage is Usage.SENDING and not observes_sends(effects.definition, type(effects.node)):
             return sorted(members, key=self.sort_key)
         ordered = super().ordered(source, members, usage, frame)
-        # Give up if the order was only assumed not to matter. That is safe for a newly built set
-        # but not for a stored set, and the two look alike here. Also give up if this event may not
-        # choose orders.
+        # Ask for the guards if this event may not choose orders, or if the order was only assumed
+        # not to matter. That assumption is safe for a newly built set but not for a stored one, and
+        # the two look alike here.
         if self.has_assumed or effects.event not in MAY_ORDER:
             self.doubt = self.doubt or f"a set is iterated at {place_of(frame)}"
         return ordered

@@ -33,7 +33,7 @@ UNCHANGING = frozenset({type(None), bool, int, float, str, bytes, type(ABSENT)})
 
 
 def is_record(value: Any) -> bool:
-    """Return whether it is a `NamedTuple` of plain values, as most messages are."""
+    """Return whether `value` is a `NamedTuple` of plain values, as most messages are."""
     kind = type(value)
     is_named = kind.__base__ is tuple and not kind.__dictoffset__ and hasattr(kind, "_fields")
     if not is_named:

@@ -83,8 +83,8 @@ class LoopWatch:
             try:
                 return self.store({"name": name, "node": node}) is True
             except Exception:
-                # Leave it to the property, which will report any error. A request for a clock also
-                # ends up here, and means that hops can change without a step.
+                # Fall back on calling the property, which will report any error. Reading a clock
+                # also raises here, and means that hops can change without a step.
                 return False
 
     def any_goes_astray(self) -> bool:

@@ -42,7 +42,7 @@ TOPOLOGY = frozenset({("links",), ("down",), ("blocked",)})
 
 
 class SlotView:
-    """A state for a `LazyNet`, which asks for nodes by position and for channels by name."""
+    """Adapts a run's state for `LazyNet`, which looks up nodes by position and channels by name."""
 
     def __init__(self, names: list[str], state: SparseState) -> None:
         self.names = names
@@ -64,7 +64,7 @@ class NotedNet(LazyNet):
 
 
 class RunProperty:
-    """The base class of a run's properties. `terminates` has no function, and uses it directly."""
+    """A property that a run checks. `terminates` has no function, so it needs no subclass."""
 
     def __init__(self, name: str, kind: PropertyKind | None) -> None:
         self.name = name
@@ -181,7 +181,7 @@ class WatchedProperty(RunProperty):
         self.reads = self.reading
 
     def try_other_orders(self, state: SparseState, chosen: Chosen, holds: bool) -> None:
-        """Leave a warning if the order of a set in `net` has decided the latest call."""
+        """Warn if the latest call's result depends on the iteration order of a set in `net`."""
 
         def call() -> bool | str:
             with self.borrower:

@@ -216,7 +216,7 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return every broker's next hop, so that the checker can test that they stop changing.
+    """Return all next hops, packed as a Violation, to check that they eventually stop changing.
 
     The `Violation` only carries the values; it does not mean that anything has failed.
     """

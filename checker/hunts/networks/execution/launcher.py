@@ -74,7 +74,7 @@ from .guard_reasons import class_change, why_guarded
 from .running_network import RunningNetwork
 from .watching import CallWatch, NeedsGuards, audit
 
-# Give properties copies of the nodes from the start, so that no run asks for a rebuild.
+# Properties get unshared copies of nodes from the start, so that no run asks for a rebuild.
 OWN_COPIES = Learned(properties_change_arguments=True)
 MAX_NAMESAKES = 64  # a `ModelCode` is replaced after more redefinitions of one class than this
 MAX_KINDS_OF_CODE = 16  # the most cached `ModelCode`s; each call of a model may define new classes

@@ -118,7 +118,7 @@ class StepGroup(NamedTuple):
     evaluate: Evaluate
 
     def require_steps(self, outcomes: int) -> None:
-        """Raise BranchLimitExceeded, as the first step does, if there are too many outcomes."""
+        """Raise BranchLimitExceeded if `outcomes` exceeds the number of steps in the group."""
         if outcomes > self.size:
             raise too_many_outcomes(self.step.action, outcomes, self.size)
 
@@ -134,7 +134,7 @@ def step_effects(
     context = evaluate_step(step, footprint, head, values)
     if isinstance(context, Disabled):
         return (context,)
-    # The dequeue of `head` has changed the slot `takes`, so even its old value is a write.
+    # Keep the slots that changed, and `takes` in any case: dequeuing `head` has changed it.
     writes = [
         (slot, to.intern(slot, context[slot]))
         for slot, old in zip(footprint.reads, values, strict=True)

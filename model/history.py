@@ -70,7 +70,7 @@ class Return:
 
 @dataclass(eq=False)
 class Member:
-    """Lets a set hold a value that is unhashable, or equal to another member."""
+    """Wraps a value, so that a set can hold it even if it is unhashable or equals another."""
 
     value: Any
 
@@ -80,7 +80,7 @@ def as_set(values: Iterable[Any]) -> frozenset[Member]:
 
 
 def values_in(members: frozenset[Member]) -> list[Any]:
-    """Return the values in an arbitrary order, which is not a choice for the checker to explore."""
+    """Return the wrapped values in any order, without making the checker try every order."""
     return [member.value for member in frozenset.__iter__(members)]
 
 
@@ -217,14 +217,13 @@ class Codec:
         return frozen.form
 
     def thaw(self, form: Form) -> Any:
-        """Return a new object for a form. `CHOICE_SETS` detects a result that depends on set
-        order.
-        """
+        """Rebuild the value that `form` encodes. Its sets detect any dependence on their order."""
         return self.effects.unguarded(thaw, form, self.effects.references, CHOICE_SETS)
 
     def store(self, possibilities: Iterable[Possibility]) -> frozenset[Member]:
-        """Return the possibilities as separate objects, since aliasing would be part of the
-        state.
+        """Convert the possibilities to the set of real objects that the monitor stores.
+
+        They share no object, since the checker would count that sharing as part of the state.
         """
         return as_set(
             (
@@ -280,7 +279,7 @@ class Linearizations:
         self.possible = most_general(queue)
 
     def abandon(self, client: Form) -> None:
-        """Give up a pending call. Nobody learns its result, so its client is forgotten."""
+        """Stop waiting for a client's pending call to return. The call may still take effect."""
         call = self.codec.thaw(self.pending.pop(client))
         anonymous = self.codec.freeze(Call(None, call.method, *call.args, **dict(call.kwargs)))
         self.possible = [
@@ -301,7 +300,7 @@ class Linearizations:
         actual = self.codec.freeze(returned.value)
         equal = {r for r in results if r == actual or self.codec.thaw(r) == returned.value}
         if not equal:
-            # Without any result, the call raises in every possible state.
+            # If `results` is empty, the call raises in every possible state of the specification.
             states = () if results else in_order(each.state for each in self.possible)
             return Failure(
                 returned,

@@ -24,16 +24,15 @@ if TYPE_CHECKING:
 
 class ModelHooks(Hooks):
     def class_nodes(self, network: Network, merges_dicts: bool) -> ClassNodes:
-        """Return the object that builds the network's mutable nodes, restores them and runs
-        them.
-        """
+        """Return the object that builds, restores and runs the network's mutable nodes."""
         from .classes.lowering import ClassNodes
 
         return ClassNodes(network, merges_dicts)
 
     def has_risen(self, first: State, last: State) -> bool:
-        """Return whether numbers grew from `first` to `last`, in a cycle that `can_repeat`
-        accepts.
+        """Return whether a cycle ends (`last`) with larger numbers than it began with (`first`).
+
+        The cycle must be one that `can_repeat` accepts.
         """
         return not all(map(is_same, map(unmarked, first), map(unmarked, last)))
 

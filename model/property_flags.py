@@ -37,9 +37,10 @@ def is_on_request(func: object) -> bool:
 
 
 class HoldsBut(NamedTuple):
-    """A property's result that counts as True, but warns that another property would fail here.
+    """A result that passes a property, but warns that another property would fail in this state.
 
-    `name` is that other property, which is checked only on request. No second search is needed.
+    `name` is that other property, which is checked only on request. The warning thus needs no
+    second search.
     """
 
     name: str

@@ -43,9 +43,7 @@ class Rubric:
         return {}
 
     def untested(self, calls: Sequence[Call] | None) -> Collection[str]:
-        """Return the properties that cannot fail with the moves `calls`; if None, with any
-        moves.
-        """
+        """Return the properties that the moves `calls` cannot violate. None means any moves."""
         return ()
 
     def graph_parameters(self) -> Collection[str]:

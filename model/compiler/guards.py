@@ -43,9 +43,10 @@ class NetworkGuards:
         self.notes: dict[
             CodedWarning, None
         ] = {}  # the warnings of earlier searches and other processes
-        # By label, a text that a trigger, goal or constraint function returned instead of a bool.
-        # Also the reason of each `HoldsBut` by its name, and "" under the `hop_key` of each routing
-        # property that has seen a next hop.
+        # Facts that calls of properties have revealed:
+        # * by function label, a text that a trigger, goal or constraint returned instead of a bool;
+        # * by name, the reason of each `HoldsBut` result;
+        # * "" under the `hop_key` of each routing property that has seen a next hop.
         self.texts: dict[str, str] = {}
         self.outside: OutsideReads | None = None
         # The cache of `library_warnings`, keyed by the number of functions and places checked.
@@ -74,7 +75,8 @@ class NetworkGuards:
         for nodes in network.initial_nodes():
             for node in nodes.values():
                 guards.shared.add_named_members(kind_of(node))
-        # The guards overlook what is `harmless`, and what the logging module collects.
+        # `guards` ignores changes to `harmless` globals and to the logging module's data.
+        # `OutsideReads` warns if a property reads such an object, which handlers may change.
         reached = guards.shared.scan.visited.values()
         data = [value for value in reached if not callable(value) and type(value) not in NOT_DATA]
         if network_runtime(network).outside_state([*network.harmless, *data]):
@@ -102,8 +104,8 @@ class NetworkGuards:
     def library_warnings(self) -> list[CodedWarning]:
         """Return the warnings about code that may depend on the iteration order of a set.
 
-        They cover the functions of large libraries that have run, and the sets of which at most a
-        sample of orders was tried.
+        They cover the functions of large libraries that have run so far, and each set for which the
+        search tried only some orders, or none.
         """
         used = [entry for guards in self.in_use() for entry in guards.used_library_code()]
         used = network_runtime(self.network).with_open_set_orders(used)

@@ -30,9 +30,9 @@ from .link_orders import LinkOrders
 
 Channel = tuple[str, str]  # sender, receiver
 Inputs = tuple[Any, ...]  # the arguments of a handler
-# Identifies a slot. Besides a node, a channel and the constants below, there are ("back", u, v) for
-# u's undelivered messages, (HALF_OPEN, u, v) for a disconnect that u has yet to detect, and
-# ("wish", u, "") for u's link requests. Stored slot labels are derived from these tags.
+# A slot's name: a node, a channel (u, v), a constant below, or a triple that begins with a tag.
+# ("back", u, v) holds u's undelivered messages, (HALF_OPEN, u, v) a disconnect that u has yet to
+# detect, and ("wish", u, "") u's link requests. Stored slot labels are derived from these tags.
 SlotName = str | tuple[str, ...]
 Accesses = tuple[list[SlotName], list[SlotName]]  # the slots read, and those appended to
 BUDGET = ("left",)
@@ -52,7 +52,10 @@ class RestartOrigin:
 
 
 def without_origin(state: tuple[Value, ...]) -> tuple[Value, ...]:
-    """Return the state as it is hashed: without `RestartOrigin` and step properties' marks."""
+    """Return the state without the bookkeeping that its hash ignores.
+
+    That is the `RestartOrigin`, and the marks that failed `every_step` properties leave on nodes.
+    """
     state = tuple(map(unmarked, state))
     return state[:-1] if state and isinstance(state[-1], RestartOrigin) else state
 
@@ -121,7 +124,7 @@ class NodeLayout(ABC):
         self.wraps_nodes = type(self).wrap_node is not NodeLayout.wrap_node
         self.copy_values: type[dict[SlotName, Any]] = dict
         self.step_checks: Any = None  # a `StepChecks`, if the model has step properties
-        # Only an exhaustive check of a network sets these two, to report what it never reached.
+        # Only an exhaustive check sets `recorder` and `cut_offs`, to report what it never reached.
         self.recorder: Recorder | None = None
         self.cut_offs: Any = None  # a `CutOffs`, if the network has bounds
         self.link_orders = LinkOrders()
@@ -162,9 +165,7 @@ class NodeLayout(ABC):
         return ()
 
     def tried(self, options: Sequence[Any]) -> Sequence[Any]:
-        """Return the alternatives that a step explores: all, or only one if nodes mutate in
-        place.
-        """
+        """Return which `options` a step explores: all, or only one if nodes mutate in place."""
         return options
 
     def pack(self, message: Any) -> Any:
@@ -222,7 +223,7 @@ class NodeLayout(ABC):
         return value
 
     def move_argument(self, name: SlotName, value: Any) -> Any:
-        """Return what a function move receives: the environment state, or a node's neighbours."""
+        """Return the argument for a user's move: the environment state, or a node's neighbours."""
         return value if name == ENVIRONMENT_SLOT else self.wrap_node(name, value).links - {name}
 
     # ---- footprints ------------------------------------------------------------------------------
@@ -233,7 +234,7 @@ class NodeLayout(ABC):
 
     @abstractmethod
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
-        """Return the slots that a change may access. `move_input` is the argument of its move."""
+        """Return the slots that a `Change` may access. Its move was called with `move_input`."""
 
     @abstractmethod
     def volatile_slots(self, name: str) -> list[SlotName]:
@@ -266,7 +267,7 @@ class NodeLayout(ABC):
     def split_by_detection(
         self, falls: Sequence[Channel], cuts: Sequence[Channel] = ()
     ) -> tuple[list[Channel], list[Channel]]:
-        """Return the link ends (node, peer) that detect a failure in this step, and the late ends.
+        """Return two lists of (node, peer): who detects a link failure now, and who does later.
 
         `falls` and `cuts` list the failing links. The first node of a pair in `falls` detects the
         failure at once. In `cuts`, both nodes may detect it in a later step.
@@ -274,7 +275,7 @@ class NodeLayout(ABC):
         both = [end for u, v in falls for end in ((u, v), (v, u))]
         cut = [end for u, v in cuts for end in ((u, v), (v, u))]
         later = [end for end in both if end not in falls] + cut
-        # An end (node, peer) can be late only if it has a HALF_OPEN flag to remember the failure.
+        # A node can detect the failure later only if a HALF_OPEN slot exists to remember it.
         later = [end for end in later if (HALF_OPEN, *end) in self.slot]
         return [end for end in (*both, *cut) if end not in later], later
 
@@ -296,7 +297,7 @@ class NodeLayout(ABC):
         return True
 
     def on_waiting_reconnect(self, node_name: str) -> None:
-        """Called when a node cannot open a link because an end has not noticed the old one fail."""
+        """Called when a node cannot reopen a link, since one end has not noticed it fail."""
         return
 
     def is_returnable(self, message: Any) -> bool:
@@ -308,7 +309,7 @@ class NodeLayout(ABC):
         return message
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Return the auxiliary updates of a node whose link has gone down without its knowledge."""
+        """Return the calls that record, in a node's ghost state, that `other` left unnoticed."""
         return []
 
 

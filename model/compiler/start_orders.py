@@ -28,8 +28,8 @@ from .network_layout import NetworkLayout
 
 MAX_THREADS = 12  # the most threads that may be ready to advance in one state
 MAX_STEPS = 50_000  # enough for MAX_THREADS requests and their replies, if they commute
-# The steps charged for each further variant (order of dict entries) of a mutable node. The number
-# of variants can grow as n!.
+# A mutable node has one variant per order of its dict entries, so up to n! of them. Each further
+# variant counts as this many steps towards MAX_STEPS.
 VARIANT_STEPS = 10
 MAX_RUNS = factorial(7)  # the most runs of all `start` handlers, if every order must be tried
 FAILURE = "failure"  # the result of an interleaving in which a handler raises
@@ -83,8 +83,8 @@ class StartOrders:
         return self.layout.begin_step(self.slots).start([*order, *others])
 
     def other_branches(self) -> Iterator[StepExecution]:
-        """Yield an execution for each initial state that starting the nodes as listed cannot
-        give.
+        """Yield an execution for each initial state that needs another order than the listed
+        one.
         """
         if not self.shared:
             return
@@ -114,7 +114,7 @@ class StartOrders:
             yield from new_branches(order)
 
     def remaining_orders(self, branches: int) -> Sequence[Order]:
-        """Return all orders, or if there are too many, each rotation in both directions."""
+        """Return the start orders to try: all, or if too many, each rotation and its reverse."""
         names = sorted(self.senders)
         if self.layout.observers and not self.senders <= self.groups[names[0]]:
             # A node that sends nothing matters too: until it starts, it can delay the messages of
@@ -154,9 +154,7 @@ class StartOrders:
     # ---- threads ---------------------------------------------------------------------------------
 
     def beginnings(self) -> list[tuple[Interleaving, Appended]]:
-        """Return each state after all starts but before any delivery, with what the starts
-        queued.
-        """
+        """Return each state before the first delivery, paired with what the starts have queued."""
         states = [Interleaving(self.slots, {}, {}, ())]
         for name in self.layout.nodes:
             states = [

@@ -49,8 +49,8 @@ def is_disturbance(step: Step) -> bool:
 def may_wait_uncounted(model: Model, state: State) -> bool:
     """Return whether any amount of time may pass without a change of the state.
 
-    That happens if a model with coarsened time has dropped the deadline of a long timer (`latest <
-    0`), and nothing else counts down.
+    A model that rounds time to coarse ticks may drop the deadline of a long timer (`latest < 0`).
+    If nothing else counts down, a tick then changes nothing.
     """
     clocks = (clock for value in state if isinstance(value, NodeState) for clock in value.clocks)
     has_open_end = any(latest < 0 for _, _, latest in clocks)

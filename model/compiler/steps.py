@@ -47,7 +47,8 @@ from .layout import (
     nonempty_guard,
 )
 
-SELECTION_CACHE_SIZE = 1_000  # for how many contents of one channel the next messages are cached
+# The size of a channel's cache, which maps its contents to the messages that may leave next.
+SELECTION_CACHE_SIZE = 1_000
 CUTTING = ("cut", "crash")  # the argument of a step in which a node crashes; see `faults/cuts.py`
 DELIVER_TOGETHER = "deliver together"  # the action that joins the first few messages of a stream
 Arguments = tuple[tuple[str, str], ...]
@@ -73,9 +74,7 @@ class Action(NamedTuple):
 
     @property
     def inputs(self) -> tuple[Slot, ...]:
-        """The slots that the action reads, followed by the channel that it dequeues from, if
-        any.
-        """
+        """The slots that the action reads, and then any channel that it dequeues from."""
         takes = self.footprint.takes
         return self.footprint.reads if takes is None else (*self.footprint.reads, takes)
 
@@ -172,8 +171,8 @@ class StepFactory:
         # A message's fairness class must not depend on its position ("which") in the channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
-        # Steps of one class share a fairness obligation. An unlimited loss joins the class of the
-        # message's delivery, so that a message cannot be lost forever.
+        # Fairness forces some step of each class to happen. An unlimited loss joins the class of
+        # the message's delivery, so that a message cannot be lost forever.
         def fairness_class(choice: int, slots: StepContext) -> Hashable:
             detail = branching.fairness_keys(slots)[choice]
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
@@ -288,8 +287,8 @@ class StepFactory:
         # Duplication is a fault that need never happen, like a loss.
         kind = StepKind.LOSS if duplicate else StepKind.PROTOCOL
         action = "deliver again later" if duplicate else "deliver"
-        # HALF_OPEN is set while the link is down unnoticed. "in doubt", if the layout has it,
-        # records the delivered messages.
+        # HALF_OPEN is set while the sender has not noticed that the link is down. The slot "in
+        # doubt", if the layout has it, records the delivered messages.
         reads = [*reads, (HALF_OPEN, u, v), *self.layout.fault_reads("deliver", channel)]
         accesses = reads, [*appends, ("in doubt", *channel)]
         ends = (("from", u), ("to", v))

@@ -52,9 +52,9 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
         if not ready:
             yield Disabled(f"a timer of {node} has run for its minimum duration")
         for name, latest in ready:
-            # If durations are rounded to a coarser tick (`is_widened`), a timer may always be ready
-            # although the real timer is always restarted in time. So switch its key at each tick,
-            # which keeps fairness from forcing it to fire.
+            # If durations are rounded to a coarser tick (`is_widened`), a timer may seem ready
+            # forever, although the real timer is always restarted before it expires. Switch its
+            # fairness key at each tick, so that fairness does not force it to fire.
             key = FlippedName(name) if flips_keys and latest % 2 else name
             for outcome in expire(layout, slots, node, name):
                 yield outcome._replace(fairness_key=key, is_urgent=not latest)
@@ -140,7 +140,7 @@ class UntimedTimeouts:
         return self.no_timer(state)
 
     def timers(self, state: NodeState) -> Collection[str]:
-        """Return the active timers that need no more time."""
+        """Return the active timers that are due, or all active ones if timers do not count down."""
         if self.counts_down:
             return [name for name, earliest, _ in state.clocks if not earliest]
         return self.layout.timers(state)

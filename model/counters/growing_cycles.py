@@ -3,10 +3,10 @@
 A counterexample to liveness is normally a cycle of states. If a sequence number grows in each
 *turn* (one pass through the steps), no state recurs, so the repetition needs a proof.
 
-Each int that a turn raises by d is replaced by a symbolic `Number`, which stands for its value plus
-d * k for any k. The resulting state represents the start of every turn k at once. The turn is then
-run on that state. If it adds d to each Number again, and no comparison on the way depends on k, the
-claim follows by induction. The model need not declare a `counter` for this.
+The proof is by induction. An int n that a turn raises by d is replaced by a symbolic `Number`, n +
+d * k, which is its value at the start of any turn k. The steps are then run on this symbolic state.
+They can repeat forever if they add d to each Number again, and no comparison on the way depends on
+k. The model need not declare a `counter` for this.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from roamcheck.nodes.values.identity import ExactTuple, identity, is_same
 
 from .renumbering import SlotRewriter, numbers_in, packet_of, renumbered, rewritten_state, sorted_in
 
-# Numbers the proofs. Each proof needs its own family of Numbers, since a call that was cached in an
-# earlier proof would not report its comparisons to the new `Ledger`.
+# Gives each proof an id, and so its own family of Numbers. With shared Numbers, a call could be
+# answered from an earlier proof's cache, and its comparisons would go unchecked.
 PROOFS = count()
 JUDGED_ON_CYCLES = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 
@@ -41,7 +41,9 @@ class ProofLedger(Ledger):
 
 
 def can_grow(model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
-    """Return whether the steps from `first` to `last` can be repeated for ever, all turns alike."""
+    """Return whether `steps`, which lead from `first` to `last`, can repeat forever as ints
+    grow.
+    """
     turn = partial(take_turn, model, steps, first)
     return repeats_with_growth(first, last, turn, partial(with_sorted_channels, model))
 
@@ -158,7 +160,9 @@ class OrderedRewriter(Rewriter):
 
     def rewrite(self, value: Any) -> Any:
         if not self.in_place:
-            self.done.clear()  # whether equal values are one object is a matter of chance
+            # Drop the cache: equal values may happen to be one object, but each needs its own
+            # visit.
+            self.done.clear()
         return super().rewrite(value)
 
     def rewrite_all(self, values: Iterable[Any], is_ordered: bool = True) -> list[Any] | None:

@@ -1,12 +1,12 @@
-"""Make symbolic the counters in a network's initial nodes that were created before the check.
+"""Replace the counters in a network's initial nodes by symbolic numbers, if they are still ints.
 
 A user declares an ever-growing number, such as a sequence number, with `counter(...)`. During a
 check, that call returns a symbolic `Number`, which lets the search end. But immutable nodes and
 field defaults are built earlier, when the call returns a plain int. This module reads the source to
 find the field that each early call filled, and *marks* the int there: replaces it by a Number.
 
-A wrong guess is safe. A Number can stand for any int, and a missed counter only keeps the search
-from ending.
+Picking the wrong field is safe. A Number can stand for any int, and a missed counter only keeps the
+search from ending.
 """
 
 from __future__ import annotations
@@ -97,7 +97,10 @@ def marked_arguments(kind: type) -> Families:
 
 @lru_cache(256)
 def argument_at(code: CodeType, offset: int) -> tuple[str, str | int] | None:
-    """Return (function name, keyword or position) if the call at `offset` is another's argument."""
+    """Return which function receives the result of the call at `offset`, and as which argument.
+
+    For `Peer(seq=counter(0))`, that is ("Peer", "seq"). A positional argument gives its index.
+    """
     for node, parents in syntax_at(code, offset):
         match parent := parents[node]:
             case ast.keyword(str(name)):

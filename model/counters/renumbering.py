@@ -55,7 +55,7 @@ def renumbered(value: Any, mapping: Mapping[Point, Point], spec: SlotSpec | None
 
 
 def sorted_in(value: Any, spec: SlotSpec) -> Any:
-    """Return a slot's value, re-sorted if it is an unordered channel. An empty append does that."""
+    """Re-sort `value` if it is an unordered channel, by appending nothing to it, and return it."""
     return spec.append(value, ()) if type(value) is tuple and len(value) > 1 else value
 
 

@@ -67,7 +67,7 @@ class MessageCodec:
             name = name if counts[name] == 1 else f"{name}#{counts[name]}"
             self.by_name[name] = value
             self.names[id(value)] = name
-        # Finding an object's encoding means rebuilding it, so up to 5,000 results are cached.
+        # `encode_instance` tests each encoding by rebuilding the object, so cache its results.
         self.encoded_instance = memoize(self.encode_instance, 5_000)
 
     def encode(self, value: Any) -> Any:
@@ -233,7 +233,10 @@ def network_definitions(layout: NodeLayout) -> list[Any]:
 
 
 def matches(logged: Any, expected: Any) -> bool:
-    """Return whether two JSON values are equal. True is not 1, and the log may omit `$type`."""
+    """Return whether logged JSON equals the expected JSON. `logged` may omit the key `$type`.
+
+    Unlike with `==`, True differs from 1.
+    """
     if isinstance(logged, dict) and isinstance(expected, dict):
         return logged.keys() | {TYPE} == expected.keys() | {TYPE} and all(
             matches(value, expected.get(key)) for key, value in logged.items()

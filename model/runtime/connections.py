@@ -33,7 +33,7 @@ class LinkCall(NamedTuple):
     arguments: Sequence[Any]  # the first is the peer
     connection: int | None
     ends: Mapping[str, Sequence[int]]  # by peer, the node's connection numbers, newest last
-    provisional: int | None = None  # the negative number that a new connection has had so far
+    provisional: int | None = None  # a new connection's temporary, negative number
 
 
 @dataclass(slots=True)
@@ -85,7 +85,7 @@ class Planner(TcpExecution):
 
 
 def plan_of(step: StepExecution | Outcome) -> Plan:
-    """Sort the events of a finished `Planner` by kind."""
+    """Return the `Plan` for a finished step: its ended connections, dials and handler calls."""
     plan = Plan(step.values)
     for node, kind, arguments in step.events:
         if kind == "sever":
@@ -140,9 +140,7 @@ class ConnectionTable:
         return self.values["wish", node, ""]  # type: ignore[no-any-return]
 
     def unaware_of(self, node: str) -> list[str]:
-        """Return the peers that have a new connection to `node` of which `node` has yet to
-        learn.
-        """
+        """Return the peers whose new connection `node` has not learned of yet."""
         return [peer for peer in self.layout.nodes if self.values.get(("opening", peer, node))]
 
     # ---- what a node does by itself --------------------------------------------------------------

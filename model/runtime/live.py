@@ -23,7 +23,7 @@ from .readings import Reading
 
 
 class RandomSource(Protocol):
-    """The caller's generator, such as a `random.Random`; `model/` has none of its own."""
+    """A random number generator, such as `random.Random`, which the caller must supply."""
 
     def randrange(self, stop: int, /) -> int: ...
     def choice(self, options: Sequence[Any], /) -> Any: ...
@@ -44,8 +44,9 @@ class RandomScripts:
         self.taken: list[int] = []
 
     def runs(self, first: tuple[int, ...] = ()) -> Iterator[None]:
-        """Yield before each run, until all sequences of choices that start with `first` are
-        tried.
+        """Set up the next script and yield, so that the caller can run the code once with it.
+
+        Ends when all sequences of choices that start with `first` have been tried.
         """
         untried: list[tuple[int, ...]] = [first]
         while untried:

@@ -152,7 +152,7 @@ def network_runtime_move(
             kind=kind,
             cost=cost,
         )
-    # These concern the whole network, so no node performs them.
+    # Partitions and heals concern the whole network, so no node performs them.
     if isinstance(move, Partition | Heal):
         action, labels = move_label(move)
         return replace(fixed_move(action, dict(labels).values(), move, kind), cost=cost)

@@ -52,7 +52,7 @@ class LocalTcpExecution(TcpExecution):
     """
 
     def know(self, node: str, ends: Mapping[str, Sequence[int]]) -> None:
-        """Set the node's numbers for its connections, by linked peer and with the newest last."""
+        """Set the node's links and connections from `ends`: numbers by peer, the newest last."""
         state = self.values[node]
         for peer in {*state.links, *ends} - {node}:
             self.values["ends", node, peer] = tuple(End(n, None) for n in ends.get(peer, ()))
@@ -67,7 +67,7 @@ class LocalTcpExecution(TcpExecution):
             self.append(("on", *channel), newest if connection is None else connection)
 
     def apply_change(self, change: Change, is_requested: bool = False) -> Iterator[StepExecution]:
-        """Inject a change's messages. Its links change through `NodeRunner.relink`."""
+        """Inject the messages of a `Change`. `NodeRunner.relink` applies its changes of links."""
         return self.open_and_inject(change, ())
 
     def crash(self, name: str) -> Iterator[StepExecution]:
@@ -123,7 +123,7 @@ class NodeRunner:
         return self.commit(execution)._replace(line=line)
 
     def take_readings(self) -> dict[str, Any] | None:
-        """Return a log line with the clock values that are not logged yet, or None. Forget them."""
+        """Return a log line of the unlogged clock values and clear them; None if there are none."""
         if not self.readings:
             return None
         self.has_read_clock = True

@@ -10,7 +10,7 @@ Reading = tuple[str, float]  # the name of a function of `time`, and what it ret
 
 
 class Recording(ClockSource):
-    """A context in which the clocks are real, and `readings` collects each value that is used."""
+    """Lets a node read the real clocks, and appends each value that it uses to `readings`."""
 
     def __init__(self, readings: list[Reading], harmless: Collection[str]) -> None:
         self.readings = readings

@@ -69,7 +69,7 @@ def accept_keywords(cls: Any, *hints: str, **renamed: str) -> None:
         if "selector" in keywords and "select" in keywords:
             keywords["fixed"] = SelectedFootprint(keywords.pop("selector"), keywords.pop("select"))
         current = {k: v for k, v in keywords.items() if k not in hints and k not in renamed}
-        # `dataclasses.replace` passes both names; the former one holds the caller's value.
+        # `dataclasses.replace` adds the current name to the caller's old one, which must win.
         current |= {renamed[k]: v for k, v in keywords.items() if k in renamed}
         init(self, *args, **current)
 

@@ -26,7 +26,7 @@ def renamed_fields(
     """
 
     def translating(cls: type[Any]) -> Callable[..., None]:
-        """Return the generated `__init__` of a dataclass, extended to the former keywords."""
+        """Return a wrapper of the dataclass's `__init__` that also accepts the old field names."""
         init = cls.__init__
         names = [field.name for field in dataclasses.fields(cls)]
         known = frozenset(signature(init).parameters)
@@ -92,7 +92,8 @@ def alias(name: str) -> property:
 def being_replaced(caller: FrameType) -> object:
     """Return the object that `dataclasses.replace` is copying in this frame, or None.
 
-    `replace` passes every field, so its keywords alone look like a call with both spellings.
+    `replace` passes every field by its current name. If its caller adds an old name, that must not
+    be mistaken for giving one field twice.
     """
     if caller.f_globals is not vars(dataclasses):
         return None

@@ -10,13 +10,14 @@ def parse_rate(text: str, option: str) -> float:
     text = text.strip()
     try:
         number = Decimal(text.removesuffix("%"))
-        # As floats, 0.7 / 100 and 0.007 differ, so a sweep would take them for two rates.
+        # Divide as a Decimal, so that "0.7%" and "0.007" give the same float. Otherwise a sweep
+        # would take them for two rates.
         rate = float(number / 100 if text.endswith("%") else number)
         if 0 < rate <= 1 or not number:  # 1e-400 must not become 0
             return abs(rate)  # not -0.0
     except (ValueError, ArithmeticError):
         pass
-    # A shell reads the rest of an unquoted a->b=0.01 as a redirection.
+    # A shell takes the ">" of an unquoted a->b=0.01 as a redirection, and passes only "a-".
     hint = "; put quotes around a key with ->" if text.endswith("-") else ", such as 0.2 or 20%"
     raise UsageError(f"{option}: expected a rate from 0 to 1{hint}")
 

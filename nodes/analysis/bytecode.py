@@ -66,5 +66,5 @@ def argument_count(code: CodeType, offset: int) -> int:
 
 
 def is_for_display(code: CodeType) -> bool:
-    """Return whether code only shows an object, or computes annotations."""
+    """Return whether `code` only formats an object for display, or computes annotations."""
     return not {"__repr__", "__str__", "__annotate__"}.isdisjoint(code.co_qualname.split("."))

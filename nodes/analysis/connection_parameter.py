@@ -44,7 +44,8 @@ def connection_passing(
         if (passing := connection_passing(inner, count, event, depth + 1)) is None:
             continue
         is_declared = hasattr(function, "__wrapped__")
-        if names_connection(function) and not is_declared:  # it may pass a database connection
+        # The wrapper names a `connection` itself, which may be another kind, as to a database.
+        if names_connection(function) and not is_declared:
             return Passing.BLOCKED if has_default(inner) else None
         if not has_code(function) or (
             passing is Passing.KEYWORD and Parameter.VAR_KEYWORD in kinds
@@ -65,7 +66,7 @@ def wrapped(function: Any, positional: int, event: str) -> Iterator[tuple[Any, i
     elif isinstance(function, partial):
         held = [function.func]
         positional += len(function.args)
-    elif isinstance(function, MethodType):  # of a decorator that is a class
+    elif isinstance(function, MethodType):  # its object may be a class-based decorator
         held = [function.__self__]
     elif isinstance(function, FunctionType):
         for name, cell in zip(
@@ -106,7 +107,7 @@ def names_connection(function: object) -> bool:
 
 
 def has_default(function: Any) -> bool:
-    """Return whether a call without `connection` would go unnoticed."""
+    """Return whether `function` has a default for `connection`, or no such parameter."""
     parameter = signature(function).parameters.get("connection")
     return parameter is None or parameter.default is not Parameter.empty
 

@@ -52,10 +52,11 @@ def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
 
 
 def fields_behind(reads: NodeReads, kind: Any) -> tuple[str, ...] | None:
-    """Return `reads.attributes`, plus all that those which are methods of `kind` read in turn.
+    """Return the attributes in `reads`, and those that its methods and properties read in turn.
 
-    Returns None if that cannot be determined: the class has an attribute hook or an unknown
-    descriptor, a method uses `self` as a whole, or a bound method is used as a value.
+    `kind` is the node's class. Returns None if the attributes cannot be determined: the class has
+    an attribute hook or an unknown descriptor, a method uses `self` as a whole, or a bound method
+    is used as a value.
     """
     if hasattr(kind, "__getattr__") or isinstance(kind.__getattribute__, FunctionType):
         return None
@@ -75,7 +76,7 @@ def fields_behind(reads: NodeReads, kind: Any) -> tuple[str, ...] | None:
                 return None
         elif hasattr(member, "__get__") and type(member).__name__ not in FIELD_DESCRIPTORS:
             return None
-    # A bound method holds its node, and shows it through `repr`, `==` and `__self__`.
+    # Give up if a method is used as a value: its `repr`, `==` and `__self__` expose the whole node.
     if any(type(getattr_static(kind, name, None)) is FunctionType for name in flow.uncalled):
         return None
     return tuple(sorted(fields))

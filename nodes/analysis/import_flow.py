@@ -125,7 +125,7 @@ class ImportFlow:
                 self.use(self.evaluate(expression, scope))
             case ast.Return(ast.expr() as expression):
                 value = self.evaluate(expression, scope)
-                # `return True` in a loop is a search, whose order does not matter.
+                # A constant, as in `return True`, is the same whichever iteration returns it.
                 found = None if isinstance(expression, ast.Constant) else self.loop
                 self.results.append(marked(value, self.condition or found))
                 self.use(value)
@@ -286,7 +286,7 @@ class ImportFlow:
         base_names = {base.name for base in kind.bases}
         kind.is_numeric = not base_names.isdisjoint(("enum.IntEnum", "enum.IntFlag"))
         if not base_names.isdisjoint(("enum.Enum", "enum.Flag")) or kind.is_numeric:
-            # A member of an enumeration is hashed by its name, unless it is an `int`.
+            # An enum member's hash is that of its name, and so varies, unless it is an `int`.
             kind.is_numeric |= "int" in base_names
             for name, value in kind.parts.items():
                 if not value.definition:
@@ -404,7 +404,10 @@ class ImportFlow:
     def iterate(
         self, iterable: Value, node: ast.AST, scope: Scope, of_values: bool = False
     ) -> tuple[Value, Source | None]:
-        """Return a `Value` for any member of `iterable`, and why the order varies, if it does."""
+        """Return a `Value` that stands for each item of `iterable`, and why their order varies.
+
+        The second result is None if the order is fixed.
+        """
         order = iterable.order
         if order is None and iterable.has_several_orders:
             order = self.source(known.SET_ORDER, node, scope)
@@ -419,7 +422,7 @@ class ImportFlow:
         return member, order
 
     def in_order(self, value: Value, node: ast.AST, scope: Scope) -> Value:
-        """Return a set as a sequence, and anything else as it is."""
+        """Convert a set to a sequence that records why its order varies. Return others as is."""
         if value.shape is not Shape.SET:
             return value
         member, order = self.iterate(value, node, scope)
@@ -431,7 +434,7 @@ class ImportFlow:
         left, *others = [self.evaluate(each, scope) for each in (node.left, *node.comparators)]
         operator, right = node.ops[0], others[0]
         if type(left.literal) is type(right.literal) is str and isinstance(operator, ast.Eq):
-            return literal(left.literal == right.literal)  # as for `__name__`
+            return literal(left.literal == right.literal)  # as in `__name__ == "__main__"`
         if isinstance(operator, ast.Is | ast.IsNot):
             return Value(is_numeric=True)
         if isinstance(operator, ast.In | ast.NotIn):
@@ -461,7 +464,7 @@ class ImportFlow:
                 result.order = result.order or value.order
         if isinstance(node, ast.Set):
             result.order = None
-            result.is_numeric |= len(entries) == 1 and bool(result.parts)  # it has one order
+            result.is_numeric |= len(entries) == 1 and bool(result.parts)  # one item, one order
         return result
 
     def comprehend(self, node: Comprehension, scope: Scope) -> Value:
@@ -507,7 +510,7 @@ class ImportFlow:
         return self.call(function, arguments, keywords, node, scope)
 
     def parent_view(self, scope: Scope) -> Value | None:
-        """Return `super()`: the first argument, with the methods of its class's bases."""
+        """Return the `Value` of `super()`: `self`, but with the methods of its class's bases."""
         instance = next(iter(scope.variables.values()), None)
         if instance is None or not instance.bases:
             return None
@@ -533,10 +536,11 @@ class ImportFlow:
         if name in known.OPAQUE:
             return Value(is_numeric=True)
         if name == "len" and arguments:
-            if arguments[0] in self.growing:  # its length is a position in the loop
+            # A loop of varying order is filling the collection, so its current length varies.
+            if arguments[0] in self.growing:
                 return Value(content=self.loop, is_numeric=True)
-            # If `member` is set, `content` says why the choice of members varies, and so the
-            # length.
+            # If `member` is set, `content` says why the collection has different members in
+            # different processes. Its length may then differ too.
             content = arguments[0].content if arguments[0].member else None
             return Value(content=content, is_numeric=True)
         if name in ("os.getenv", "os.environ.get") and arguments:
@@ -780,7 +784,7 @@ def last_round_names(nodes: Sequence[ast.AST]) -> set[str]:
     """Return the variables whose value after a loop depends on which iteration came last.
 
     `nodes` are the loop's syntax nodes. A flag that is set to a constant is left out. So is a
-    running maximum, recognized by being compared or computed from itself.
+    variable that looks like a running maximum: it occurs in `<` or `>`, or as in `x = f(x, y)`.
     """
     names: set[str] = set()
     running: set[str] = set()

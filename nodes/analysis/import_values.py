@@ -176,7 +176,8 @@ def derived(values: Iterable[Value], with_objects: bool = True) -> Value:
     """Return a value that is computed from all of `values`, in a way that is not known."""
     values = [*values]
     inner = [part for value in values for part in value.inner(with_objects)]
-    # To sort a list of lists does not sort the inner ones, so their order counts as content.
+    # A varying order within a nested value counts as varying content, since sorting the outer list
+    # would not remove it.
     content = first([*(v.content for v in values), *(v.content or v.order for v in inner)])
     order = first(value.order for value in values)
     return Value(Shape.OTHER, content, order, is_numeric=all(v.is_numeric for v in values))

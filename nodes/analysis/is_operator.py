@@ -20,7 +20,8 @@ from .bytecode import CONSTANT_LOADS
 LINE_ONLY = 13  # kinds of entry in a line table
 NO_LINE = 15
 MAX_ENTRY_UNITS = 8  # a unit is two bytes: an instruction, a prefix or a cache
-JUMP_BYTES = 2  # each jump's argument has this size, so no jump's length depends on another's
+# Every jump's argument takes this many bytes, so moving code never changes a jump's own size.
+JUMP_BYTES = 2
 
 
 def redirect_is(code: CodeType, test: Container[tuple[Any, Any]]) -> CodeType:
@@ -75,7 +76,7 @@ def instruction(opcode: int, argument: int, width: int = 1) -> bytes:
 
 
 def caches(code: CodeType, op: Instruction) -> bytes:
-    """Return the empty units after an instruction, which the interpreter uses as it runs."""
+    """Return the blank inline cache that must follow the instruction `op`."""
     opcodes = code.co_code[op.offset + 2 :: 2]
     return bytes(2 * (len(opcodes) - len(opcodes.lstrip(bytes([opmap["CACHE"]])))))
 
@@ -139,7 +140,10 @@ def exception_table(code: CodeType, moved: dict[int, int]) -> Iterator[int]:
 
 
 def control_flow(code: CodeType, moved: dict[int, int]) -> list[tuple[Any, ...]]:
-    """Return the jumps, with their lines, and the exception handlers, at the moved offsets."""
+    """List the code's jumps and exception handlers, to compare them before and after a rewrite.
+
+    Offsets are translated by `moved`, and each jump has its source line.
+    """
     bytecode: Any = Bytecode(code)
     jumps = [
         (op.opname, moved.get(op.argval), op.positions.lineno)

@@ -80,7 +80,11 @@ class LogCalls:
 
     @cached_property
     def methods_of_loggers_only(self) -> set[str]:
-        """The logger methods that no user code defines; none if it imports no logger."""
+        """The method names, such as `info`, that can only belong to a logger.
+
+        The user's code must define no such name. The set is empty if that code imports no logging
+        package, or defines `__getattr__`.
+        """
         names: set[str] = set()
         packages: set[str] = set()
         for node, _ in self.syntax:
@@ -99,7 +103,7 @@ class LogCalls:
 
 
 def is_resolved(origin: Value) -> bool:
-    """Return whether `origin` reveals the kind of object. A user's function could return any."""
+    """Return whether `origin` tells what kind of object it gives. A user's function does not."""
     if origin.real is UNKNOWN or origin.real is None or hasattr(type(origin.real), "__get__"):
         is_imported = "." in origin.name and top_level(origin.name) in sys.modules
         return is_imported or is_of_logging(origin)

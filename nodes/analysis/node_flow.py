@@ -270,7 +270,7 @@ class CallAnalysis:
             stack[:] = [None] * (len(stack) + growth)
 
     def move_data(self, op: Instruction, stack: Stack, growth: int) -> bool:
-        """Apply a load or an instruction on containers; return False for any other."""
+        """Apply `op` if it loads a value or works on a container, and return whether it did."""
         match op.opname:
             case "LOAD_CONST":
                 stack.append(self.constant(op.argval))
@@ -281,7 +281,8 @@ class CallAnalysis:
                 member = self.flow.attribute(stack.pop(), op.argval, is_called=growth > 0)
                 stack += [member, *[Marker.NULL] * growth]
             case "COPY":
-                stack[-op.argval] = widen(stack[-op.argval])  # an aliased list is no NEW_LIST
+                # The list gets an alias, so it can no longer be assumed to be empty (NEW_LIST).
+                stack[-op.argval] = widen(stack[-op.argval])
                 stack.append(stack[-op.argval])
             case "SWAP":
                 stack[-1], stack[-op.argval] = stack[-op.argval], stack[-1]
@@ -312,7 +313,7 @@ class CallAnalysis:
         return True
 
     def use_function(self, op: Instruction, stack: Stack, growth: int) -> bool:
-        """Apply an instruction that makes, calls or leaves a function; else return False."""
+        """Apply `op` if it makes, calls or leaves a function, and return whether it did."""
         match op.opname:
             case "PUSH_NULL" | "RETURN_GENERATOR":
                 stack.append(Marker.NULL)
@@ -368,10 +369,10 @@ class CallAnalysis:
                     raise Escapes
 
     def constant(self, value: Any) -> Shape:
-        """Return a constant's shape. A nested function is analyzed here, where it is defined."""
+        """Return a constant's shape. If it is a nested function's code, analyze that code now."""
         if not isinstance(value, CodeType):
             return Known(value)
-        if not Nested(value).is_comprehension:  # any code may call it
+        if not Nested(value).is_comprehension:  # unseen code may call it, so it must return no node
             require_untracked(self.call_nested(value, [], {}))
         return Nested(value)
 

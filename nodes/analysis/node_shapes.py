@@ -87,7 +87,7 @@ METHOD_RESULTS: dict[tuple[str, int], Shape] = {  # by name and number of argume
 
 
 def is_tracked(shape: Shape) -> bool:
-    """Return whether the value may lead to a node, as an uncalled comprehension may."""
+    """Return whether the value may lead to a node. The code of a comprehension counts too."""
     if isinstance(shape, Nested):
         return shape.is_comprehension
     return isinstance(shape, Tracked | Items | Parts | Method)

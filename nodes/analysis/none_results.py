@@ -104,7 +104,7 @@ class OtherResults:
         frames = [frame for frame in started if frame.f_code is self.code]
         if not frames:  # a decorator returned without calling the function
             return not doubtful
-        # A finished frame still knows its last instruction.
+        # `f_lasti` of the finished frame tells which `return` it took.
         return result is None and frames[0].f_lasti in passing
 
 

@@ -59,7 +59,9 @@ class Operands(NamedTuple):
 def operands_in(
     code: CodeType, is_wanted: Callable[[dis.Instruction], bool]
 ) -> dict[int, Operands]:
-    """Return `Operands` for each instruction that `is_wanted`, keyed by `f_lasti` when traced."""
+    """Return `Operands` for each instruction that `is_wanted` accepts, by its offset
+    (`f_lasti`).
+    """
     bytecode: Any = dis.Bytecode(code)
     instructions = [*bytecode]
     index_of = {each.offset: index for index, each in enumerate(instructions)}
@@ -86,7 +88,8 @@ def operands_in(
     for index, height in heights.items():
         if is_wanted(each := instructions[index]):
             found[each.offset] = Operands(each, height)
-            while instructions[index - 1].opname == "EXTENDED_ARG":  # a prefix may get the event
+            # The trace event may report the offset of an EXTENDED_ARG prefix instead.
+            while instructions[index - 1].opname == "EXTENDED_ARG":
                 index -= 1
                 found[instructions[index].offset] = found[each.offset]
     return found

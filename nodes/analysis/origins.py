@@ -123,8 +123,8 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     """Return the origin of the module that has these globals."""
     name = str(namespace.get("__name__"))
     file = namespace.get("__file__")
-    # Cache the origin per spec. Editing a file changes nothing that runs until the next import or
-    # reload, which makes a new spec.
+    # The cached origin is valid while the module keeps its `__spec__`. Editing a file changes
+    # nothing that runs until the next import or reload, which makes a new spec.
     if (spec := namespace.get("__spec__")) is None:
         return classify(name, file)
     known = ORIGINS.get(name)
@@ -202,7 +202,8 @@ def is_roamcheck(definition: Any) -> bool:
 def is_user_code(definition: Any) -> bool:
     """Return whether a class, function or module is neither roamcheck's nor a library's."""
     name = module_name(definition)
-    if name == "__main__":  # on an executor, the module of that name is Spark's worker
+    # Do not look the module up: on a Spark executor, `__main__` is Spark's own worker.
+    if name == "__main__":
         return True
     if is_standard(definition) or is_roamcheck(definition):
         return False

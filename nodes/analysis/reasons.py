@@ -285,7 +285,11 @@ class Evaluation:
         return self.of_call(tree, result, scope, ())
 
     def of_call(self, tree: ast.expr, result: Result, scope: Scope, operands: Named) -> Result:
-        """Return a call's result, with the callee's own reasons if they say more than the call."""
+        """Return a call's result, blaming either the parts inside the callee or the call as a
+        whole.
+
+        The callee's parts are kept if it returned a bool with reasons, or singled out a part.
+        """
         is_condition = type(result.value) is bool and result.reasons
         if is_condition or any(reason.is_singled_out for reason in result.reasons):
             return result

@@ -69,9 +69,9 @@ def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usa
         return Usage.UNKNOWN
     if isinstance(usage, Usage):
         return usage
-    # A property (a condition being checked) has no side effects. So in a loop that searches, order
-    # decides only whether a member that raises is reached. That changes no verdict unless the
-    # exception is caught.
+    # A property (a condition being checked) has no side effects. So in its search loops, order
+    # decides only whether the loop gets to a member that raises an exception. That changes no
+    # verdict, unless the property catches the exception.
     is_pure = is_property and not may_catch(frame)
     if isinstance(usage, Search):
         # Any string that the property itself returns means "violated", whichever member it names.
@@ -115,7 +115,7 @@ def returns_verdict(frame: FrameType) -> bool:
 
 
 def may_catch(frame: FrameType) -> bool:
-    """Return whether `frame` or a caller of it below the checker has a `try` or `with`."""
+    """Return whether a `try` or `with` may catch an exception before it reaches the checker."""
     while not catches(frame.f_code):
         if frame.f_back is None or is_outermost(frame):
             return False
@@ -143,7 +143,8 @@ def is_order_free(aggregate: Aggregate, evaluator: Evaluator, members: Sequence[
         # A sort compares all neighbours, so it raises if any two values cannot be compared.
         ordered = sorted(map(sortable, values))
         return all(low < high or is_same(low, high) for low, high in pairwise(ordered))
-    # A set keeps the first of equal values. The members of a set are not equal.
+    # The aggregate builds a set, which keeps the first of equal values. Order cannot matter if all
+    # values come from `members`, since no two of those are equal.
     if {*map(id, values)} <= {*map(id, members)}:
         return True
     kept: dict[Any, Any] = {}
@@ -320,7 +321,8 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
         # The position is that of the iterable alone, so move up to its loop or comprehension.
         if starts_loop and getattr(parent, "iter", None) is node:
             node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
-        # Without `starts_loop`, a loop has reached the set through a lazy iterator such as `chain`.
+        # Classify a loop only at its start. Later, it can only have reached the set through a lazy
+        # iterator such as `chain`.
         if starts_loop and isinstance(node, ast.For):
             return classify_loop(node, enclosing_function(node, parents))
         match node:
@@ -365,7 +367,7 @@ def is_sorted_or_counted(call: ast.AST) -> bool:
 
 
 def uses_of_assigned(value: ast.AST, parents: Parents) -> list[ast.Name] | None:
-    """Return the possible reads of the local that `value` is assigned to, or None if unknown."""
+    """For `x = value`, return the reads of the local `x` that may see `value`; None if unknown."""
     function = enclosing_function(value, parents)
     match parents[value], parents[parents[value]]:
         case ast.Assign([target]) as statement, _:
@@ -500,7 +502,8 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
                 actions.add(Usage.SENDING if operands and is_addressed else Usage.UNKNOWN)
         if any(map(has_effects, operands)):
             return Usage.UNKNOWN
-    if variables & free_names(function, without=loop):  # they keep the values of the last member
+    # Code outside the loop reads its variables, whose values depend on the last member.
+    if variables & free_names(function, without=loop):
         return Usage.UNKNOWN
     if has_counter and actions != {Usage.SENDING}:  # an early exit makes the count depend on order
         actions.add(Usage.FOLD)
@@ -592,7 +595,10 @@ def stored_names(node: ast.AST) -> set[str]:
 
 
 def free_names(node: ast.AST, without: ast.For | None = None) -> set[str]:
-    """Return the variables that `node` reads, except within `without` or loops that bind them."""
+    """Return the variables that `node` reads, except where a loop inside it binds them.
+
+    Reads within the loop `without` are skipped, apart from its `else` block.
+    """
     if isinstance(node, ast.Name):
         return {node.id} if isinstance(node.ctx, ast.Load) else set()
     if isinstance(node, ast.Lambda):

@@ -23,8 +23,8 @@ from .base import Fault
 class TimerResets(Fault):
     """Keeps each timer's fairness bit, which flips whenever the timer is reset.
 
-    A node's `clocks` hold `(timer,)` for each bit that is set. An event is (node, handler,
-    arguments).
+    A node's `clocks` hold `(timer,)` for each bit that is set. The methods get a step's *events*,
+    each as (node, handler, arguments).
     """
 
     def finish(self, execution: StepExecution) -> None:
@@ -81,15 +81,15 @@ class TimerResets(Fault):
                 and all(is_unchanged(value, after.values[name]) for name, value in source.items())
                 for after in scratch.call_branching(node, "timeout", timer)
             )
-        except HandlerError:  # the timer's own step reports the error
+        except HandlerError:  # the error is reported when the timer really fires
             return False
 
 
 def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any]) -> bool:
-    """Return whether appending `items` to the slot `name` would change nothing.
+    """Return whether appending `items` to the slot (state variable) `name` changes nothing.
 
-    That is so if there are no items. In a step that begins with `open_failed`, it is also so if
-    they only repeat link requests that are pending in the node's "wish" queue.
+    That is so if there are no items. In a step that begins with the handler `open_failed`, it is
+    also so if the items only repeat link requests that the node has already queued.
     """
     node, event, _ = execution.events[0]
     if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue
@@ -101,7 +101,7 @@ def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any])
 
 
 def is_unchanged(before: Any, after: Any) -> bool:
-    """Compare two values of a slot, ignoring the fairness bits."""
+    """Return whether two values of a state variable are equal except for fairness bits."""
     if isinstance(before, NodeState):
         return is_same(before.with_clocks(), after.with_clocks())
     return is_same(before, after)

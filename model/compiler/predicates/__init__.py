@@ -1,1 +1,1 @@
-"""Compile the properties of a network into predicates over its slots."""
+"""Compile a network's properties into predicates that the search evaluates on states."""

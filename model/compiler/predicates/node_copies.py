@@ -55,7 +55,7 @@ class NodeCopies:
         return self.by_name[name]
 
     def __contains__(self, operands: Any) -> bool:
-        """Return the result of `left is right`."""
+        """Return `left is right` for the pair `operands`. The patched bytecode calls this."""
         left, right = operands
         is_one_a_copy = (id(left) in self.originals) != (id(right) in self.originals)
         if is_one_a_copy and type(left) is type(right):
@@ -141,7 +141,9 @@ class NodeIdentity:
                     function.__code__ = code
 
     def evaluate_on_originals(self, call: Callable[[Show], bool | str]) -> bool | str:
-        """Run the property on the uncopied nodes. Raises ModelError if copies change the result."""
+        """Run the property on the original nodes. Raises ModelError if copies give another
+        result.
+        """
         shown: dict[str, Any] = {}
         result = call(shown.setdefault)
         holders = Counter(id(node) for node in shown.values() if is_record(node))

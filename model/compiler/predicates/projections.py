@@ -81,7 +81,7 @@ class PropertyReads:
         self.compiler = compiler
         self.func = func
         self.parameters = parameters
-        # `net` contains the other arguments, so then all of them are analyzed together.
+        # The other arguments are also reachable through `net`, so analyze them together with it.
         groups = {"net": parameters} if "net" in parameters else {p: [p] for p in parameters}
         self.by_parameter = {
             name: NodeProjection(compiler.objects, reads)
@@ -95,7 +95,7 @@ class PropertyReads:
         """Return a `NodeIdentity`, which redefines `is`, if `func` may apply `is` to a node."""
         initial = [node for nodes in self.compiler.initial_nodes for node in nodes.values()]
         frozen = [node for node in initial if is_record(node) and not is_snapshot(node)]
-        if not frozen:  # each class node is an object of its own
+        if not frozen:  # mutable nodes never share an object, so `is` already works
             return None
         from .node_copies import NodeIdentity
 
@@ -128,6 +128,7 @@ class PropertyReads:
         if not self.by_parameter:
             return None
         projections: dict[Slot, Projection | None] = {}
-        for name, slot in slots.items():  # a node that is passed twice counts as a whole
+        # A node that is passed twice gets None, so its whole value is the key.
+        for name, slot in slots.items():
             projections[slot] = None if slot in projections else self.by_parameter.get(name)
         return projections

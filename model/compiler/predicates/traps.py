@@ -1,9 +1,9 @@
-"""Fail a liveness property that would pass only because the network can never calm down.
+"""Fail a liveness property that would pass only because the network stays busy forever.
 
 The network is at *rest* when nothing is pending and only background timers run. Some properties
 promise something after each rest, and are vacuously true if no rest comes. For example, a
-subscriber forever repeats a request that its broker never confirms. No event is ever due to it, so
-its service would count as resumed.
+subscriber forever repeats a request that its broker never confirms. It is then never owed an event,
+so a property about receiving events would pass.
 
 Hence these properties also fail in a *trap*: a set of states from which no steps, not even the
 environment's, lead to rest. A cycle without rest does not prove a trap, since correct heartbeats
@@ -45,7 +45,7 @@ class Traps:
         return failed_constraint(rest, state) is None
 
     def fails_in(self, model: Model, states: Iterable[State], is_sampled: bool = False) -> bool:
-        """Return whether the property fails in these states, which all lead to each other."""
+        """Return whether the cycle `states` lies in a trap that violates the property."""
         cycle = []
         for state in states:  # random runs repeat cycles, so the first state is usually known
             cycle.append(state)
@@ -68,10 +68,10 @@ class Traps:
         return fails
 
     def is_closed(self, model: Model, reached: list[State], most: int) -> bool:
-        """Return whether no state that is reachable from `reached` may rest, and add them to the
-        list.
+        """Return True if no steps lead from the states in `reached` to rest.
 
-        Gives up and returns False beyond `most` states, or if a step raises or leaves the bounds.
+        Appends the states that it explores to `reached`. Gives up and returns False beyond `most`
+        states, or if a step raises or leaves the model's bounds.
         """
         seen = set(reached)
         for state in reached:  # breadth first; the list grows during the loop

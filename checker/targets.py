@@ -21,8 +21,8 @@ from .support.storage.files import exists
 MODULE_TARGET = re.compile(r"(?=.*[.:])([^\W\d]\w*(?:\.[^\W\d]\w*)*)(?::(\w+))?")
 LOAD_OPTIONS = (
     *("params", "world", "losses"),
-    # The keys of `ScenarioOptions`. Importing it would make this module depend on the papers'
-    # protocols.
+    # The keys of `ScenarioOptions`, repeated here because importing that class would make this
+    # module depend on the papers' protocols.
     *("protocol", "readings", "reading", "assumptions", "repeats", "periods", "mutant"),
 )
 

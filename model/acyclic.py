@@ -60,7 +60,8 @@ def acyclic(next_hop: NextHop, rank: Rank | None = None) -> Callable[[Any], bool
 
     def has_no_cycle_to_any(net: Any, on_hop: OnHop = None) -> bool | str:
         for destination in net.nodes:
-            # Keep this inline: in a helper, the analysis of the fields read would lose `next_hop`.
+            # Do not move this into a helper: the static analysis of which node fields the property
+            # reads could then not find `next_hop`.
             results = {
                 name: None if name == destination else next_hop(node, destination)
                 for name, node in net.nodes.items()
@@ -159,7 +160,7 @@ def hops_of(result: Any) -> tuple[str, ...]:
     if not isinstance(result, Iterable):
         raise not_a_name(result)
     for base in set, frozenset:
-        # Bypass a set subclass's iterator, which would make the checker try every order.
+        # Iterate with the base class. The checker's own subclass of `set` would try every order.
         if isinstance(result, base):
             result = base.__iter__(result)  # type: ignore[arg-type]
     hops = tuple([hop for hop in result if hop is not None])
@@ -214,7 +215,7 @@ def find_cycle(results: Mapping[str, Any], on_hop: OnHop = None) -> list[str]:
             elif hop in path:
                 names = [*path]
                 return [*names[names.index(hop) :], hop]
-            elif hop not in results:  # such as an address; as a dead end it would hide loops
+            elif hop not in results:  # not a node's name; ignoring it could hide a loop
                 raise not_a_name(hop)
             elif hop not in cleared:
                 path[hop] = iter(hops[hop])

@@ -35,7 +35,7 @@ class Ladder(ABC):
 
     @abstractmethod
     def climb(self) -> Generator[None, None, None]:
-        """Search the scopes, and yield wherever the runs may go on."""
+        """Search the scopes, and yield at each point where the random runs may take a turn."""
 
     def advance(self) -> None:
         if next(self.steps, StopIteration) is StopIteration:

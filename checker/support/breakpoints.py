@@ -33,7 +33,7 @@ class SkippedBreakpoints:
 
     @contextmanager
     def expected(self) -> Iterator[None]:
-        """Collect the breakpoints that are skipped meanwhile, in place of the note on each."""
+        """Record the breakpoints skipped within the block, instead of logging a note on each."""
         previous = COLLECTOR.set(self)
         try:
             yield

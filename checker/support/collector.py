@@ -37,5 +37,5 @@ def collect_rarely() -> None:
 
 def exempt_imports() -> None:
     """Exempt all existing objects, mostly modules, from later garbage collections."""
-    if gc.get_threshold()[0] == COMMAND_THRESHOLD:  # not in a program that merely calls a command
+    if gc.get_threshold()[0] == COMMAND_THRESHOLD:  # skip this if a command is used as a library
         gc.freeze()

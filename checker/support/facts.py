@@ -52,7 +52,7 @@ class Coverage(Fact):
 
 
 def labelled(label: str, line: str) -> Fact:
-    """Return the fact for a line that makes sense without its label."""
+    """Return a fact whose string value is just `line`, which must make sense without `label`."""
     return Fact(label, line, line)
 
 
@@ -64,12 +64,12 @@ def listing(label: str, *phrases: str) -> Fact:
 
 
 def coverage_line(label: str, line: str) -> Coverage:
-    """Return the `Coverage` for a line that makes sense without its label."""
+    """Return a `Coverage` fact. `line` must make sense without `label`."""
     return Coverage(label, line, line)
 
 
 def detail(label: str, line: str) -> Fact:
-    """Return a fact that only `-v` shows, for a line that makes sense without its label."""
+    """Return a fact that only `-v` shows. `line` must make sense without `label`."""
     return Fact(label, line, line, is_detail=True)
 
 

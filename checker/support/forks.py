@@ -25,7 +25,8 @@ Owner = TypeVar("Owner")
 
 CAN_FORK = hasattr(os, "fork")  # Windows cannot
 IS_FORK_SAFE = sys.platform == "linux"  # macOS's system libraries may crash after a fork
-# A shorter search gains little from workers, and this delay fills the caches that they inherit.
+# How long a search runs before it forks workers. A shorter search would gain little from them, and
+# the delay fills the caches that they inherit.
 SECONDS_BEFORE_WORKERS = 3
 MAX_UNASKED_WORKERS = 64  # as many as --workers allows
 WORKER_GROWTH = 2  # assume that a worker needs this multiple of the main process's peak memory
@@ -50,7 +51,7 @@ class ForkedFunction(Generic[Request, Reply]):
     def __init__(
         self, function: Callable[[Request], Reply], idle_seconds: float | None = None
     ) -> None:
-        """The child ends once it has had no call for `idle_seconds`."""
+        """Wrap `function`. Its child process exits after `idle_seconds` without a call."""
         self.function = function
         self.idle_seconds = idle_seconds
         self.pid: int | None = None
@@ -85,7 +86,8 @@ class ForkedFunction(Generic[Request, Reply]):
         self.connection, other_end = Pipe()
         parent = os.getpid()
         flush_output()  # or else both processes would print the buffered text
-        # Python warns of forking with threads, but the child uses none of Arrow's or Spark's.
+        # Hide Python's warning about forking with threads: the child uses neither Arrow's threads
+        # nor Spark's.
         with closing(other_end), warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)
             self.pid = os.fork()
@@ -145,7 +147,10 @@ class ForkedFunction(Generic[Request, Reply]):
 
 
 class PendingCalls(Generic[Owner]):
-    """Calls in progress in many children. `connection.wait` would re-register all per reply."""
+    """A set of calls that are running in child processes, whose replies can be awaited together.
+
+    It keeps one selector, whereas `connection.wait` would register every pipe again for each reply.
+    """
 
     def __init__(self) -> None:
         # Unlike epoll, poll has no file that later forks would inherit. Windows lacks it.
@@ -159,9 +164,13 @@ class PendingCalls(Generic[Owner]):
         self.owners[fork] = owner
 
     def ended(self, timeout: float) -> list[Owner]:
-        """Return and forget the owners of the calls whose `receive` is due."""
+        """Wait up to `timeout` for calls to end, remove those calls, and return their owners.
+
+        A call ends when its child replies or dies.
+        """
         forks = {key.data for key, _ in self.selector.select(timeout)}
-        # A dead child's pipe stays silent if a process that it has started keeps it open.
+        # Also look for dead children now and then. Their pipes show nothing if a grandchild process
+        # keeps them open.
         if monotonic() >= self.next_census:
             forks.update(fork for fork in self.owners if fork not in forks and fork.has_ended())
             self.next_census = monotonic() + POLL_SECONDS
@@ -180,7 +189,7 @@ def depend_on(parent: int) -> None:
         import ctypes
 
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-        with suppress(OSError):  # when memory runs out, lose a job rather than Spark or the driver
+        with suppress(OSError):  # if memory runs out, have Linux kill this child first
             Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
     if os.getppid() != parent:  # it has died already
         raise SystemExit

@@ -14,8 +14,8 @@ from typing import TypeVar
 MAX_MISSES = 3
 MIN_REPEATS = 12  # this many items of one kind make a burst; a race needs fewer moves in all
 ALIKE_MISSES = 2
-# Steps count this many times against a shrinking budget if the run has a burst. A burst cannot get
-# short, so it would use up any budget.
+# If a run has a burst, each step costs this many units of the budget for shrinking. A burst cannot
+# be made short, so attempts to shrink it would use up any budget.
 BURST_COST = 4
 T = TypeVar("T")
 
@@ -23,8 +23,9 @@ T = TypeVar("T")
 def blocks(current: Callable[[], Sequence[T]], sampled_above: float = inf) -> Iterator[Sequence[T]]:
     """Yield the halves of `current()`, then its quarters, down to single items.
 
-    The caller may delete each block. While the list is longer than `sampled_above`, `MAX_MISSES`
-    misses in a row end a block size. So an irreducible list takes a logarithmic number of tries.
+    The caller may delete each block. If the list is longer than `sampled_above`, the next smaller
+    size begins after `MAX_MISSES` misses in a row. So a long list that cannot shrink takes only a
+    logarithmic number of tries.
     """
     size = len(current())
     while size:
@@ -48,10 +49,11 @@ def repeated(kinds: Iterable[Hashable]) -> set[Hashable]:
 def distinct_blocks(
     current: Callable[[], Sequence[T]], kind_of: Callable[[T], Hashable]
 ) -> Iterator[Sequence[T]]:
-    """Yield `blocks`, but skip a block of a burst if similar blocks have just been misses.
+    """Yield what `blocks` yields, but skip a block of a burst after several misses on similar ones.
 
-    If 256 events overflow a number, it does not matter which is dropped. A rarer item resets the
-    count, though: the events before a client leaves may be needless, and those after it needed.
+    If 256 events overflow a counter, it does not matter which is dropped. But a block with an item
+    from outside the bursts resets the count of misses: the events before a client leaves may be
+    needless, and those after it needed.
     """
     misses = Counter[Hashable]()
     length = None

@@ -47,5 +47,5 @@ def is_in_effect(seed: int) -> bool:
 
 
 def sample_hash() -> int:
-    """Return a number by which a process with a random seed recognizes its own traces."""
+    """Return a sample hash, to tell whether a trace was made with this process's random seed."""
     return hash("roamcheck") % SEED_COUNT

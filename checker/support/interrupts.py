@@ -23,7 +23,8 @@ STOP_SIGNALS = tuple(
     getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
 )
 GRACE_SECONDS = 8
-# Ends a blocking call in the main thread. SIGALRM is taken by pytest-timeout and the grace period.
+# The signal that ends a blocking call in the main thread. SIGALRM is already used by pytest-timeout
+# and by the grace period.
 WAKE_SIGNAL: int | None = getattr(signal, "SIGURG", None)
 _pending = threading.Event()
 
@@ -77,7 +78,7 @@ def defer_interrupts() -> Iterator[None]:
         yield
         _check_signal()
     except Exception:
-        _check_signal()  # the caller might handle the error, and carry on
+        _check_signal()  # a pending interrupt wins, since the caller might swallow the error
         raise
     finally:
         _set_alarm(0)
@@ -122,7 +123,8 @@ def _record_interrupt(signum: int, frame: FrameType | None) -> None:
     """Signal handler: record a first interrupt and start its grace period; raise on a second."""
     if THREAD.time_limit is not None:
         THREAD.time_limit.has_seen_signal = True
-    # Ignore the alarm while a failure is confirmed: it is meant for work that fails to poll.
+    # The alarm that ends the grace period is meant for work that fails to poll. So do not raise for
+    # it while a failure is being confirmed.
     is_excused = signum not in STOP_SIGNALS and not is_interrupt_pending()
     if _pending.is_set() and not is_excused:
         _set_alarm(0)

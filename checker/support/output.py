@@ -44,7 +44,8 @@ def is_called_by_model(frame: FrameType | None) -> bool:
             return False
         origin = origin_of(frame.f_globals)
         is_own_program = module.startswith(OWN_PROGRAMS) and CURRENT.value is not None
-        # Output from roamcheck's runtime for programs really comes from libraries such as asyncio.
+        # Count the runtime that simulates programs as model code: it runs libraries such as
+        # asyncio.
         if origin.is_checked or is_own_program or module.startswith(tuple(RUNTIME_PACKAGES)):
             return True
         if origin is Origin.CHECKER and frame.f_globals is not globals():
@@ -94,7 +95,10 @@ def write_bytes(original: Callable[[bytes], int], data: bytes) -> int:
 
 
 def flush(original: Callable[[], None]) -> None:
-    """Flush, unless the model calls: the checker's buffered text would be hidden as the model's."""
+    """Flush the stream, unless the caller is the model.
+
+    That flush would write the checker's buffered text, which would then be hidden as model output.
+    """
     if receiver() is None:
         original()
 
@@ -114,10 +118,10 @@ def show_warning(
 
 
 def may_emit(record: logging.LogRecord) -> bool:
-    """Capture the model's log records, and return whether a record may be emitted instead.
+    """Capture a log record and return False if it comes from the model. Otherwise return True.
 
-    This is a filter because changing the log level would change what `isEnabledFor` tells the
-    model.
+    This is a logging filter. Raising the log level instead would change what `isEnabledFor` tells
+    the model.
     """
     if (output := receiver()) is not None:
         output.receive_record(record)
@@ -125,7 +129,10 @@ def may_emit(record: logging.LogRecord) -> bool:
 
 
 def divert(owner: Any, name: str, function: Callable[..., Any], undo: ExitStack) -> None:
-    """Replace an object's method by `function`, which gets the original first. Do so only once."""
+    """Replace the method `name` by `function`, unless that has been done already.
+
+    `function` receives the original method as its first argument.
+    """
     original = getattr(owner, name, None)
     attributes = getattr(owner, "__dict__", None)
     if original is None or attributes is None or getattr(original, "func", None) is function:

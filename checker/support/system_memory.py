@@ -73,7 +73,7 @@ def available(group: Path = CGROUP) -> float:
 
 @cache
 def total(group: Path = CGROUP) -> float:
-    """Return the bytes of the machine or a cgroup, whichever is least; infinity if unknown."""
+    """Return the least of the machine's memory and its cgroup limits, in bytes; inf if unknown."""
     sizes = [inf]
     with suppress(AttributeError, OSError, ValueError):
         sizes.append(os.sysconf("SC_PHYS_PAGES") * mmap.PAGESIZE)
@@ -84,7 +84,7 @@ def total(group: Path = CGROUP) -> float:
 
 
 def free(group: Path = CGROUP) -> float:
-    """Return the bytes that no process uses, including the page cache; infinity if unknown."""
+    """Return the bytes of free memory, counting the page cache as free; infinity if unknown."""
     sizes = [inf]
     with suppress(OSError, ValueError):
         lines = Path("/proc/meminfo").read_text(encoding="ascii").splitlines()

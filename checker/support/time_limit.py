@@ -28,9 +28,9 @@ from .options import require_seconds
 
 T = TypeVar("T")
 SECONDS_TO_POLL = 2.0  # from the deadline until the first forced stop
-OVERTIME_TO_POLL = 0.5  # `SECONDS_TO_POLL` for `run_in_overtime`, which has no result to lose
+OVERTIME_TO_POLL = 0.5  # the same delay in `run_in_overtime`, which has no result to lose
 WATCH_INTERVAL = 0.1  # seconds
-MIN_SECONDS_LEFT = 1e-9  # a sampling search takes no limit of 0
+MIN_SECONDS_LEFT = 1e-9  # a sampling search rejects a time limit of 0
 # Packages that may catch a forced stop. `contextlib` does so for roamcheck's own `suppress`.
 OWN_CATCHERS = ("roamcheck", "contextlib")
 
@@ -99,11 +99,11 @@ class TimeLimit(PolledLimit):
                 finally:
                     enforcer.dismiss()
             except KeyboardInterrupt:
-                enforcer.dismiss()  # the exception may have hit the call above
+                enforcer.dismiss()  # again, since the interrupt may have aborted the first call
                 if not self.has_stopped:
                     raise
             except Exception:
-                if not self.was_swallowed:  # or else the forced stop may have caused the error
+                if not self.was_swallowed:  # a swallowed forced stop may have caused this error
                     raise
             finally:
                 THREAD.time_limit = outer
@@ -185,6 +185,6 @@ def run_in_overtime(work: Callable[[], object], seconds: float) -> bool:
         with never_forced(), suppress(TimeLimitReached):
             limit.run(work)
     except KeyboardInterrupt:
-        if THREAD.time_limit is not None:  # or the command would go on to its next model
+        if THREAD.time_limit is not None:  # record Ctrl-C, so that no further model is checked
             THREAD.time_limit.has_seen_signal = True
     return not limit.was_swallowed

@@ -44,14 +44,18 @@ def must_hurry() -> bool:
 
 @contextmanager
 def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
-    """Let a stop end the block quietly, but not while the best run `is_too_large` to confirm."""
+    """Return a context for shortening a failing run, which a stop ends without an exception.
+
+    The stop must wait while `is_too_large()` says that the best run is too large to confirm.
+    """
     must_hurry()  # this call tells a `StopRelay` that a failure has been found
     earliest = monotonic() + MIN_SHRINKING_SECONDS
     try:
         with _polling(lambda: must_hurry() and monotonic() >= earliest and not is_too_large()):
             yield
     except KeyboardInterrupt:
-        # Not a pending stop, so no later poll would raise it.
+        # Re-raise unless the interrupt is a pending stop, which a later poll raises again, and the
+        # run is small enough to confirm.
         if is_too_large() or not must_hurry():
             raise
         note_unfinished()
@@ -62,7 +66,10 @@ def note_unfinished() -> None:
 
 
 def unfinished_shrinkings() -> int:
-    """Return how many `shrinking` blocks were cut short in this thread, so that timing mattered."""
+    """Return how many `shrinking` blocks a stop has cut short in this thread.
+
+    The results of those blocks depend on timing.
+    """
     return THREAD.unfinished_shrinkings
 
 

@@ -33,7 +33,7 @@ def relative_path(path: str | os.PathLike[str], start: str | os.PathLike[str] = 
 
 
 def run_instead(command: list[str], environment: dict[str, str]) -> NoReturn:
-    """Run a command, and exit with its code. `os.execve` would exit at once, with 0."""
+    """Run a command, and exit with its code. On Windows, `os.execve` would exit at once with 0."""
     from subprocess import Popen
 
     child = Popen(command, env=environment, close_fds=False)
@@ -63,9 +63,10 @@ def program_command(words: list[str], **variables: str) -> str:
 
 
 def expand_wildcards(arguments: list[str]) -> list[str]:
-    """Replace each argument that has a `*` by the files that match, as no shell of Windows does.
+    """Replace each argument that contains `*` by the matching files, since Windows shells do not.
 
-    No file there has a `*` in its name. Click's expansion would also change `~`, `$x` and `[1]`.
+    This is safe because no Windows file name contains `*`. Click's own expansion is not used, since
+    it would also change `~`, `$x` and `[1]`.
     """
     from glob import escape, glob
 

@@ -36,7 +36,7 @@ class Word(StrEnum):
 
     @property
     def exit_code(self) -> ExitCode:
-        """The code that a reader would expect after this word."""
+        """The exit code that normally goes with this word."""
         if self is Word.FAILED:
             return ExitCode.VIOLATED
         return ExitCode.HOLDS if self in (Word.PASSED, Word.MEASURED) else ExitCode.UNDECIDED

@@ -5,7 +5,7 @@ from enum import IntEnum
 
 
 class ExitCode(IntEnum):
-    """The outcome of a command. An error never exits with 1, so it cannot pass for a violation."""
+    """The outcome of a command. 1 means a violation, so no error ever exits with 1."""
 
     HOLDS = 0
     VIOLATED = 1

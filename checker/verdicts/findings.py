@@ -53,8 +53,9 @@ class RecordedPath:
         steps = tuple(indices.get((step.action, step.arguments), -1) for step in old_steps)
         if -1 in steps or self.path.initial >= len(model.initial_states):
             return None
-        # A rebuild that keeps the layout only adds steps that were disabled so far. A new layout
-        # may tell apart states that were merged, and so reveal a shorter path.
+        # The path stays the shortest only if the state layout is unchanged, since such a rebuild
+        # just adds steps that were disabled so far. A new layout may separate merged states, and so
+        # reveal a shorter path.
         is_shortest = self.is_shortest and model.layout is self.model.layout
         path = replace(self.path, steps=steps)
         return replace(self, path=path, model=model, is_shortest=is_shortest)
@@ -76,7 +77,7 @@ class Findings:
 
     @property
     def is_awaited(self) -> bool:
-        """Whether anyone wants to know the paths before the search ends."""
+        """Whether a listener wants the paths before the search ends."""
         return self.listener is not None
 
     def record(

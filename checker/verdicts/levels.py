@@ -35,7 +35,8 @@ class Levels:
             return f"{plural(total, 'execution')}, and no complete level"
         covered = sum(self.executions[: self.completed + 1])
         counted = plural(covered, "execution")
-        # Do not say "all" of an endless program: its later rounds allow more executions.
+        # Say "all" only if the program ends by itself. In an endless program, a deviation could
+        # also come later than any that was tried.
         if covered > 1 and self.times is None:
             counted = f"all {counted}"
         further = total - covered

@@ -63,7 +63,10 @@ class Unreached:
 
 
 class PassableLimit(Unreached):
-    """A far limit small enough for `hunt` to exceed by repeating a move, if the bounds allow."""
+    """A limit in the user's code that no state came near, but that random runs could exceed.
+
+    It is small enough for `hunt` to pass it by repeating a move, if the model's bounds allow.
+    """
 
     __slots__ = ()
 

@@ -111,10 +111,10 @@ class Suspected(Unknown):
 
 @record(frozen=True, slots=True)
 class Unconfirmed(Unknown):
-    """The property `name` failed in a run that has not yet been repeated under the purity checks.
+    """The property `name` failed in a run, but the failure is not confirmed and has no trace yet.
 
-    So there is no trace. `text` holds the run as a file that `roamcheck replay` can confirm, and
-    `stem` is the start of that file's name.
+    Confirming means repeating the run while checking that its handlers are pure. `text` is the
+    content of a file with which `roamcheck replay` can do that, and `stem` starts the file's name.
     """
 
     name: str
@@ -148,8 +148,8 @@ Never = Unreachable
 # A result appends the names of the model's bounds to the texts of these two verdicts.
 NO_FAIR_EXECUTION = Unknown("every fair execution leaves the bounds")
 NO_INITIAL_STATE = Unknown("no initial state is inside the bounds")
-# The verdict if clocks are read only at ticks. With a tick of 1 s, `0.2 < age < 0.8` is never true,
-# so even a bounded `holds` could be wrong.
+# The verdict if nodes see their clocks only at whole ticks. With a tick of 1 s, `0.2 < age < 0.8`
+# is never true, so the search misses that case, and even a bounded `holds` could be wrong.
 SAMPLED_CLOCKS = Unknown(
     "clocks were read only at whole ticks, up to time_limit, and from one uptime of at least"
     " 1,000 s for each node; `hunt` tries other times, and nodes that have just booted"
@@ -182,7 +182,8 @@ class Counts:
     # The cycles in which some part of the state, such as a channel, always has work but is never
     # served. They count only once the budget of moves and faults is spent.
     unfair_cycles: int = 0
-    # Fair cycles with no environment step enabled: the remaining moves wait for quiescence forever.
+    # Fair cycles in which the environment can never move, since its remaining moves wait for a
+    # quiescent state.
     waiting_cycles: int = 0
 
 
@@ -232,7 +233,8 @@ def decide_verdicts(
             return (Reachable if prop.kind is PropertyKind.REACHABILITY else Violated)(
                 counterexamples[prop.name]
             )
-        # A network's property must not simply hold when there was nothing to check it on.
+        # If the search found nothing on which to evaluate the property, do not report that it
+        # holds.
         if complete and not model.semantics.declares_premises:
             if not counts.states:
                 return NO_INITIAL_STATE
@@ -327,12 +329,15 @@ class Progress:
 
 
 class StepFailed(Exception):
-    """Firing `step` raised `cause`. Holds a shortest path to the state in which it did."""
+    """The error that `step` raised the exception `cause`, with a shortest path to that step."""
 
     def __init__(
         self, step: Step, index: int, initial: int, steps: tuple[int, ...], cause: Exception
     ) -> None:
-        """`initial` indexes the model's initial states; `index` and `steps` index its steps."""
+        """Store the failure. `index` is the failing step's position in `model.steps`.
+
+        The path begins in `model.initial_states[initial]`, and `steps` has its step indices.
+        """
         super().__init__(f"{step} raised {type(cause).__name__} after {len(steps)} steps: {cause}")
         self.step = step
         self.index = index  # in model.steps

@@ -107,8 +107,8 @@ class ArgumentGuard:
     """Watches one node's copies of its constructor arguments while a handler runs.
 
     `arguments` has the paths of the copies within the constructor's arguments. `anywhere` has every
-    path at which the node has ever held a copy. It is used for a state whose own paths are unknown,
-    as on a Spark executor.
+    path at which the node has ever held a copy. `anywhere` is the fallback if a state's own paths
+    are unknown, as on a Spark executor.
     """
 
     def __init__(self, owner: SharedArguments, kind: type[Node], arguments: Paths) -> None:
@@ -195,7 +195,7 @@ class ArgumentGuard:
             if self.owner.shared.is_harmless(path):
                 continue
             text = warning.format(name, f"{name}{path} {change}" if path[0] == "." else change)
-            # No subject: the node is only one example.
+            # The warning gets no subject, since this node is only one example of the problem.
             coded = CodedWarning(Code.COPIED_VALUE, text)
             if warning is not RESET:
                 self.warn_once(warning, coded)
@@ -209,7 +209,10 @@ class ArgumentGuard:
 
 
 def is_generator(value: object) -> bool:
-    """Return whether a value is a random generator, which a real restart would seed again too."""
+    """Return whether a value is a random number generator.
+
+    Losing its state in a restart needs no warning, since a real restart would seed it again too.
+    """
     modules = (base.__module__ for base in type(value).__mro__)
     return any(module == "random" or module.startswith("numpy.random") for module in modules)
 

@@ -89,7 +89,7 @@ def choices_between(
     end: MergedSnapshot,
     sent: Sequence[tuple[str, Any]],
 ) -> tuple[Choice, ...]:
-    """Return the choices by which `calls` lead from `start` to `end`, or () if that is unclear."""
+    """Return what `choose` returned as `calls` led from `start` to `end`, or () if unclear."""
     paths = runs_between(start, calls, end, sent)
     if len({result_key(result) for _, result in paths}) != 1:
         return ()

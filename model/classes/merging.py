@@ -118,9 +118,12 @@ class MergedSnapshot(Snapshot):
     def outcomes(self, call: HandlerCall) -> list[Outcome]:
         """Return each (next snapshot, sends) of a handler call. Raises HandlerError, ModelError.
 
-        If the handler raises at a line that was already reported, the next snapshot is `failed`,
-        which ignores all events. Any other exception is raised here. But if the call also has other
-        results, and is not `start`, the exception becomes an outcome whose only send is `Raised`.
+        An exception in the handler is treated in one of three ways:
+
+        * If its line was already reported, the next snapshot is `failed`, which ignores all events.
+        * If the call has other results too, and is not `start`, the exception becomes an outcome
+          whose only send is `Raised`.
+        * Otherwise it is raised here.
         """
         if self.has_failed:
             return [(self, ())]
@@ -202,7 +205,8 @@ class Merger:
         """Return a state's snapshot. For a new variant, queue the checks that it behaves alike."""
         if state not in self.by_state:
             if state.unretrieved and not self.learned.has_unretrieved_exceptions:
-                # To add a property for them.
+                # Rebuild the model with a property that reports task exceptions that nobody
+                # retrieved.
                 raise RebuildWith(Learned(has_unretrieved_exceptions=True))
             digest = state.unordered_digest if self.merges(state.definition.kind) else state.digest
             if (snapshot := self.by_digest.get(digest)) is None:
@@ -270,9 +274,9 @@ class Merger:
         return (*outcomes, *map(failures.get, sorted(failures))) if failures else tuple(outcomes)
 
     def allow_change(self, old: type[Node], new: type[Node]) -> None:
-        """Request a rebuild unless the model provides for this change of a node's class.
+        """Request a rebuild unless the model already allows a node's class to change like this.
 
-        Properties must range over the node, and the handlers that it gains need steps.
+        The properties must still cover the node, and each handler that it gains needs steps.
         """
         if old.__name__ not in self.learned.changing_classes:
             raise RebuildWith(Learned(changing_classes=frozenset({old.__name__})))
@@ -309,7 +313,7 @@ def hides_fair_step(state: LocalState, call: HandlerCall, sends: tuple[Any, ...]
 
 
 def result_keys(results: tuple[Any, ...]) -> set[str]:
-    """Return what the results of a call must have in common in all variants."""
+    """Return keys for a call's results, to compare between variants. A failure's is its place."""
     return {each.place if isinstance(each, NodeFailure) else identity(each) for each in results}
 
 

@@ -127,7 +127,9 @@ class NetProperty:
         self.watched.add(key)
 
     def key(self, value: Any) -> Hashable:
-        """Return a key for as much of an argument or a slot as the property can see."""
+        """Return a key for an argument or a slot's value, ignoring attributes the property never
+        reads.
+        """
         if type(value) is MergedSnapshot:
             return self.views.projected_key(value, self.fields(value.kind))
         if isinstance(value, NodeState):
@@ -157,7 +159,8 @@ class Evaluation:
         self.nodes = nodes
         self.holds = holds
         views = prop.views
-        # Read this flag first, since `views.pool` may call properties and so change it.
+        # Save whether the property read `net.nodes` now: `views.pool` may call properties again,
+        # and so overwrite the flag.
         self.has_read_nodes = views.has_shown_nodes
         self.sources = [views.pool(node, prop.fields(node.kind)) or node for node in nodes]
         # For each node, the variants tried so far. Every combination of them has been tried.
@@ -202,7 +205,7 @@ class Evaluation:
             result = prop.call(self.named, prop.make_net(prop.compiler, slots), chosen)
         except (RebuildModel, MemoryError):
             raise
-        except Exception:  # or KeyError for a new slot, which a property cannot suppress
+        except Exception:  # includes the KeyError from reading a slot that was not kept
             return False
         if prop.views.has_shown_nodes and not self.has_read_nodes:
             return False

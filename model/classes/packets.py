@@ -106,7 +106,8 @@ class Packer:
 def is_immutable(value: Any, constants: Container[int] = ()) -> bool:
     """Return whether a value is deeply immutable, and compares by value.
 
-    An object whose `id` is in `constants` does not qualify, since `is` tells it from its copies.
+    An object whose `id` is in `constants` does not qualify, since code could use `is` to tell it
+    from an equal copy.
     """
     kind = type(value)
     if is_atomic(value) or is_a(value, (Enum, Symbolic)):

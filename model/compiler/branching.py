@@ -132,8 +132,8 @@ class NodeAction(BranchingAction):
         outcomes = self.outcomes_in(context)
         if len(outcomes) > self.limit:
             raise too_many_outcomes(self.name, len(outcomes), self.limit)
-        # A step beyond the last outcome takes outcome 0, in case that says why the whole action is
-        # disabled.
+        # If the action has no outcome number `choice`, look at outcome 0, which may say why the
+        # whole action is disabled.
         outcome = outcomes[choice if choice < len(outcomes) else 0]
         if isinstance(outcome, Disabled):
             return outcome
@@ -175,8 +175,8 @@ class NodeAction(BranchingAction):
                     new = after[layout.names[slot]]
                     if layout.wraps_nodes and new is not values[k]:
                         new = layout.unwrap_node(new)
-                    # Taking the message has changed the slot `takes`, so putting its old value back
-                    # is a write too.
+                    # The slot `takes` is the queue from which the message was removed. So it counts
+                    # as written even if it ends up with its old value.
                     if new is not values[k] or slot == footprint.takes:
                         if slot in footprint.emptiness_only:
                             raise self.undeclared()

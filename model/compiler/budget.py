@@ -73,8 +73,9 @@ class FaultBudget:
 
     @property
     def initial(self) -> float | Counters:
-        """The budget's value in an initial state. A plain number stays a plain number, so that
-        stored digests of states remain valid.
+        """The budget's value in an initial state: one counter per key, or else a plain number.
+
+        The number is not wrapped in a tuple, since that would change the stored digests of states.
         """
         return self.counters if self.is_keyed else self.counters[0]
 
@@ -115,9 +116,10 @@ def keyword_of(net: Network, name: str) -> str:
 
 
 def depends_on_fairness(net: Network) -> bool:
-    """Return whether fairness affects the results.
+    """Return whether the network's results depend on fairness.
 
-    It affects liveness properties and, under random loss, the least probability of a violation.
+    They do if it has liveness properties, or random losses, where fairness affects the least
+    probability of a violation.
     """
     has_liveness = bool(net.eventually_always or net.leads_to or net.terminates)
     return has_liveness or is_random(net.losses)
@@ -184,8 +186,8 @@ class BudgetCost:
 
     def __call__(self, budget: NetworkBudget) -> NetworkBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid."""
-        # A Disabled states the condition that is required. `budget.moves` lists the moves that
-        # have yet to happen.
+        # The text of a `Disabled` is the condition that does not hold. `budget.moves` lists the
+        # moves that have yet to happen.
         if isinstance(self.resource, str):
             remaining: Any = charged(getattr(budget, self.resource), self.accounts)
             if remaining is None:
@@ -213,7 +215,7 @@ class ConcurrentCost(BudgetCost):
         return paid if isinstance(paid, Disabled) else BudgetCost("concurrent_moves")(paid)
 
 
-# The action that spends each of these budgets. Whenever such a step happens, it affects a message.
+# The action that spends each of these fault budgets. Each step of such an action affects a message.
 BUDGET_ACTIONS = {
     "losses": "lose",
     "duplicates": "deliver again later",

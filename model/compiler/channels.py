@@ -35,7 +35,8 @@ class Timed:
 class Broadcast:
     """One receiver's copy of a radio broadcast (a send to IN_RANGE), which is never acknowledged.
 
-    Only `return_lost="all"` treats it unlike a unicast, so other networks queue the bare message.
+    This wrapper is used only with `return_lost="all"`. Other networks treat a broadcast like a
+    unicast, and queue the bare message.
     """
 
     message: Any
@@ -66,7 +67,7 @@ class Opening:
 
     number: int  # a provisional negative number, until the node assigns its own
     is_dialler: bool
-    instead_of: str | None = None  # the argument of that name for the handler `opened`
+    instead_of: str | None = None  # passed to the handler `opened` as `instead_of`
 
 
 class Arrival(NamedTuple):
@@ -126,5 +127,8 @@ def append_distinct(
 
 @memoize
 def sort_key(value: Any) -> tuple[str, str]:
-    """Return a message's sort key: `digest_text`, as stored traces require, then exact identity."""
+    """Return the key by which a message is sorted in an unordered channel.
+
+    Stored traces rely on the order by `digest_text`. `identity` breaks ties.
+    """
     return digest_text(value), identity(value)

@@ -30,7 +30,7 @@ MAX_PACKETS = 10_000
 
 
 class CutOffs:
-    """The kinds of handler call that a model has `made`, and those seen to stay `inside` bounds."""
+    """A record of the kinds of handler call that were `made`, and that stayed `inside` bounds."""
 
     def __init__(self) -> None:
         self.made: set[CallKind] = set()
@@ -118,9 +118,10 @@ def kind_of(message: object) -> str:
 
 
 def tag_text(tag: object) -> str:
-    """Return a tag as text, without any number, so that "ping 3" is of the kind "ping".
+    """Return a message's tag as text, up to its first number: "ping 3" becomes "ping".
 
-    A bound is meant to cut off high numbers, so that deserves no warning.
+    Otherwise each number would be a kind of its own, and the high numbers, which a bound is meant
+    to cut off, would cause warnings.
     """
     if isinstance(tag, Enum):
         return f"{type(tag).__name__}.{tag.name}"

@@ -82,7 +82,10 @@ def make_requests(sends: Sequence[Open | Close], connections: float) -> list[Req
 
 
 def entry_of(send: Dial) -> Any:
-    """Return a send's entry in a request: the peer's name, or the send itself if it says more."""
+    """Return how a request stores a send: usually as just the peer's name.
+
+    A `Crossing`, or a `Close` with a connection number, is stored as it is.
+    """
     is_plain = send.connection is None if isinstance(send, Close) else type(send) is Open
     return send.other if is_plain else send
 
@@ -182,10 +185,11 @@ def with_answered_dial(queue: Queue, peer: str, connection: int | None) -> Queue
 
 
 def with_crossings(queue: Queue, peer: str, is_linked: bool) -> Queue:
-    """Return the queue with its dials to `peer` marked as `Crossing`s.
+    """Mark the queue's dials to `peer` as `Crossing`s, and return the new queue.
 
-    A new connection to `peer` then cannot change what they mean. If the node `is_linked`, only the
-    dials after a `Close` are marked, since the others would make no connection.
+    The mark keeps a newly opened connection from changing what those dials do. If the node
+    `is_linked` to `peer`, only dials after a `Close` are marked, since the others would make no
+    connection.
     """
     has_dialled = False
 

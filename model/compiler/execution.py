@@ -183,7 +183,8 @@ class StepExecution:
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
                 self.transmit(node, send.to, send.message, send.connection)
-                if send.connection is not None:  # the queues may not reveal the connection
+                # Record it: the queues may not show which one was used.
+                if send.connection is not None:
                     self.events.append((node, "directed", (send.to, send.connection)))
             elif isinstance(send, Note):
                 require_node(send.to, self.layout.nodes, f"{node} sends {send}")
@@ -243,7 +244,7 @@ class StepExecution:
         if channel in layout.policy.synchronous and not self.values.get((HALF_OPEN, node, to)):
             if to in self.values:
                 self.sync_queue = (*self.sync_queue, (node, to, message))
-            else:  # a receiver that never replies need not be read by the step
+            else:  # the step does not read this receiver, which never replies, so append the call
                 self.append(to, ("receive", node, payload(message)))
         elif channel in layout.slot:
             self.put_on_channel(channel, message, connection)
@@ -315,7 +316,8 @@ class StepExecution:
         return self.values[other].up and not any(map(self.values.get, flags))
 
     def has_traffic(self, channel: Channel) -> bool:
-        """Return whether the channel has messages, for which a timer named after the peer waits.
+        """Return whether the channel has messages. A timer named after the peer waits while it
+        does.
 
         The answer may depend only on whether the channel's slot is empty, not on its contents
         (`Footprint.emptiness_only`).
@@ -486,12 +488,15 @@ class StepExecution:
     def open_and_inject(self, change: Change, closed: Sequence[Channel]) -> Iterator[StepExecution]:
         """Open a change's new links, inject its messages, and yield each resulting branch.
 
-        `closed` lists the links that the same change has just taken down.
+        `closed` lists the links that the same change has just taken down. The fields of `change`
+        are:
 
-        In `change.meets` both ends get `link_up`. In `change.opens` the dialler gets `opened`
-        instead, with the peer that the new link replaces: the entry's optional third item, or else
-        the peer that it left in `closed`. `change.follows` calls `opened` for a link that is
-        already up, and `change.tells` holds (receiver, message) pairs from the environment.
+        * `meets`: both ends get `link_up`.
+        * `opens`: the dialling node gets `opened` instead, which names the peer that the link
+          replaces. That peer is the entry's third item, if any, or else the one that the node left
+          in `closed`.
+        * `follows`: `opened` is called for a link that is already up.
+        * `tells`: (receiver, message) pairs from the environment.
         """
         for node, other in [end for u, v in change.meets for end in ((u, v), (v, u))]:
             self.link(node, other)

@@ -39,7 +39,7 @@ from .findings import finding_of
 from .search import UNBOUNDED_TIMERS, GraphScopeResult, GraphScopeSearch
 from .system import GraphScope, GraphScopesSystem
 
-# Warnings that something never happened, which the search of another graph may refute.
+# Warnings that something never happened. It may still happen on another graph.
 UNEXERCISED = (Code.UNUSED_MOVE, Code.NEVER_RESTS, Code.VACUOUS, Code.NO_HOP)
 
 
@@ -111,20 +111,23 @@ def check_graph_scopes(
 
 
 def diagnosis_of_largest(results: Sequence[Result]) -> Diagnosis | None:
-    """Guess why the largest unfinished search does not end. The latest may have barely begun."""
+    """Guess why the largest unfinished search does not end.
+
+    The most recent search would be a poor choice, since it may have barely begun.
+    """
     unfinished = (each for each in results if not each.stats.complete)
     largest = max(unfinished, key=lambda each: each.stats.states, default=None)
     if largest is None:
         return None
     assert isinstance(largest.system, NetworkSystem)
     diagnosis = brief_diagnosis(largest.system, largest.stats.states)
-    # That one group of graphs is finite says nothing of the others.
+    # Drop the diagnosis "finite": the other groups of graphs may still be infinite.
     return None if diagnosis is None or diagnosis.kind == "finite" else diagnosis
 
 
 def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> ScopesStats:
     parts = [each.stats for each in results]
-    # A search's `bounds` omit the total number of moves, so add `total`.
+    # A search's `bounds` text omits the limit on the total number of moves, so add `total`.
     bounds = max((each.bounds or "" for each in parts), key=len, default="")
     if bounds and total:
         bounds = f"{total} and {bounds}"

@@ -1,8 +1,8 @@
-"""Replay a counterexample from the search of all small graphs (a *scope*) on a single graph.
+"""Replay a counterexample on a single graph, so that the stored trace needs only that graph.
 
-The stored trace then needs only that graph. It also loses the `RENEW` steps, by which a scope
-refills its budget of concurrent moves. All other steps exist in the ordinary network, since a scope
-only leaves out executions.
+The counterexample comes from a search of all graphs of one size, a *scope*. A scope refills its
+budget of concurrent moves by `RENEW` steps, which the replay drops. All other steps exist in the
+ordinary network, since a scope only leaves out executions.
 """
 
 from __future__ import annotations
@@ -42,14 +42,14 @@ TURNS = 3  # repetitions of a cycle: one starts a timer, and a later one refresh
 
 class GraphTrace(NamedTuple):
     graph: Graph
-    result: Result  # of that graph's network, for one property
+    result: Result  # the result for one property on that graph's network
     optional_moves: int
     at_most: float  # the model's own limit on optional moves
     refreshed: frozenset[str]  # see `refreshed_timers`
 
 
 def confirm_on_graph(hunt: NetworkHunt, graphs: Sequence[Graph], found: Trace) -> GraphTrace:
-    """Return the trace on the first of the graphs that has it. Raises ReplayMismatch."""
+    """Replay `found` on the first graph that can follow it. Raises ReplayMismatch if none can."""
     searched = found.system
     assert isinstance(searched, NetworkSystem)
     costs = [each.step.cost[1] for each in found.steps if each.step.cost]
@@ -114,7 +114,8 @@ def path_like(found: Trace, model: Model) -> Counterexample | None:
 def shrunk(builder: ModelBuilder, model: Model, name: str, path: Counterexample) -> Counterexample:
     """Return `path` without the needless timeouts before its cycle.
 
-    The scope's search may need them to spread counters apart until its normalized states repeat.
+    The scope's search renumbers counters, and sees a cycle only when a renumbered state repeats. It
+    may have needed these timeouts just to move the counters far enough apart.
     """
     if (loop := path.loop) is None or path.length > MAX_SHRUNK_STEPS:
         return path

@@ -1,4 +1,4 @@
-"""Report a failure from the check of all small graphs (a *scope*) like one from random runs."""
+"""Report a failure from the check of all small graphs in the same form as a random run's."""
 
 from __future__ import annotations
 

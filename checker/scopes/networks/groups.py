@@ -66,7 +66,8 @@ class Grouping:
             try:
                 network = self.hunt.system(graph).network
             except (ModelError, UsageError) as error:
-                # roamcheck's own errors, as for a move of a missing node, skip the graph too.
+                # Also skip the graph if roamcheck itself raised, as for a move that names a missing
+                # node.
                 is_own = isinstance(error.__cause__ or error, RoamcheckError)
                 if not is_own and not is_refusal(error):
                     advice = "to leave out such a graph, raise ValueError"
@@ -103,7 +104,10 @@ def group_key(network: Network) -> Hashable:
 
 
 def content(value: Any, depth: int = MAX_DEPTH) -> Hashable:
-    """Return a key that is equal only for values that behave alike, as a user's `==` may not be."""
+    """Return a key that two values share only if they behave alike.
+
+    A user's `==` cannot be trusted to tell that.
+    """
     kind = type(value)
     if kind in SCALARS:
         return id(kind), repr(value)

@@ -45,8 +45,8 @@ class Rounds:
         self.groups = [*map(Group, groups)]
         self.waiting = deque(self.groups)
         self.largest_closed = 0
-        self.spent = 0  # states, in all attempts
-        self.wasted = 0  # states, in attempts that must be repeated
+        self.spent = 0  # the states explored in all attempts
+        self.wasted = 0  # the states explored in attempts that must be repeated
 
     @property
     def is_in_first_round(self) -> bool:
@@ -57,7 +57,8 @@ class Rounds:
 
     def limit_below(self, most: int) -> int | None:
         """Return the next group's state limit, or None if it is to get the full limit `most`."""
-        # If 1,024 graphs are all endless, another round would only delay saying so.
+        # Stop using rounds once many states are wasted. If every graph has infinitely many states,
+        # another round would only delay that report.
         is_hopeless = self.wasted > NetworkSystem.default_max_states and not self.is_in_first_round
         limit = self.next_limit()
         return None if is_hopeless or 2 * limit > most else limit
@@ -70,14 +71,18 @@ class Rounds:
             self.largest_closed = max(self.largest_closed, states)
         elif group.why_open is None:
             assert limit is not None
-            # If another limit came first, such as `--max-depth`, only the last attempt is left.
+            # If another limit, such as `--max-depth`, stopped the search, give the group just one
+            # more attempt, with the full state limit.
             group.limit = limit if states >= limit else sys.maxsize
             self.wasted += states
             self.waiting.append(group)
 
 
 def next_turn(scopes: Sequence[Rounds]) -> int:
-    """Return the index of the scope to search next. Each gets twice the states of its successor."""
+    """Return the index of the scope to search next.
+
+    The turns are shared so that each scope explores twice as many states as the one after it.
+    """
     shares = {
         index: (each.spent + each.next_limit()) * 2**index
         for index, each in enumerate(scopes)

@@ -1,8 +1,8 @@
 """Add exhaustive checks of small graphs to a *hunt*, the random testing of a user's model.
 
-A *scope* is all graphs of one size, and the *ladder* checks ever larger scopes. A hunt promises
-connected graphs and obeys the model's bounds on moves. So these scopes start connected, and a
-failure that needs more moves than `at_most` is only a warning.
+A *scope* is all graphs of one size, and the *ladder* checks ever larger scopes. A hunt promises to
+use connected graphs, so these scopes start from connected graphs only. It also obeys the model's
+limit on moves, `at_most`, so a failure that needs more moves is only a warning.
 """
 
 from __future__ import annotations
@@ -38,7 +38,10 @@ MIN_SECONDS = 2.0  # with less time, a scope would do little but compile its mod
 
 
 def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
-    """Run a hunt, with a ladder if only `seconds` limits it. `options` go to `GraphSearch`."""
+    """Run a hunt. Add the exhaustive checks if its only limit is `seconds`.
+
+    `options` are passed to `GraphSearch`.
+    """
     search = GraphSearch(system, **options)
     scopes = [
         GraphScope(nodes, overlap, starts_connected=True)
@@ -62,7 +65,7 @@ def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
 
 
 class GraphLadder(Ladder):
-    """A ladder that checks one whole scope per turn, with a time limit, as checks cannot pause."""
+    """A ladder that checks one scope per turn. A check cannot pause, so each has a time limit."""
 
     def __init__(self, search: GraphSearch, scopes: list[GraphScope]) -> None:
         super().__init__(search)
@@ -98,7 +101,7 @@ class GraphLadder(Ladder):
     def climb(self) -> Generator[None, None, None]:
         search = self.scope_search
         open_sizes: set[int] = set()
-        # Planning the first runs may have used up their head start.
+        # Take half of the time that is left now, since planning the random runs may have been slow.
         self.allowance = (self.seconds - self.search.elapsed) / 2
         self.seconds_left = self.allowance
         for scope in self.scopes:
@@ -106,7 +109,7 @@ class GraphLadder(Ladder):
                 continue
             if self.seconds_left <= (MIN_SECONDS if open_sizes else 0):
                 return
-            # Save time for the next scope: an unbounded number can make this one endless.
+            # Keep time for the next scope: a counter that grows for ever can make this one endless.
             limit = TimeLimit(min(self.seconds_left, max(self.seconds_left / 2, MIN_SECONDS)))
             try:
                 with suppress(TimeLimitReached):
@@ -116,7 +119,7 @@ class GraphLadder(Ladder):
                 return
             if limit.has_stopped:
                 search.scopes[-1].why_open = "its share of the hunt's time ran out"
-                if scope.keeps_bounds:  # the next has the same moves on more nodes
+                if scope.keeps_bounds:  # the next scope only adds nodes, so it would time out too
                     return
                 open_sizes.add(scope.nodes)
             yield

@@ -74,7 +74,7 @@ class GraphScope:
         return f"n{self.nodes}{total}{overlap}{'-limited' if self.keeps_bounds else ''}"
 
     def to_json(self) -> dict[str, Any]:
-        # Omitted to keep old digests valid.
+        # Omit "moves" if it is unset, so that the digests in older files stay valid.
         total = {} if self.moves is None else {"moves": self.moves}
         return {"nodes": self.nodes, "concurrent_moves": self.overlap, **total}
 
@@ -84,7 +84,7 @@ class GraphScopesSystem(GraphSystem):
     """A model with the scopes to check. `network` is built on one of the largest graphs."""
 
     scopes: tuple[GraphScope, ...]
-    lifted: float  # the model's own `at_most`
+    lifted: float  # the model's own limit on moves, `at_most`, which the scopes override
 
     def bounds(self) -> str:
         text = f"every graph of {counted(self.hunt.nodes, 'node')}"
@@ -102,7 +102,7 @@ class GraphScopesSystem(GraphSystem):
         return NetworkSystem.settings(self) | {STORED_NAME: bounds}
 
     def racing_settings(self) -> Mapping[str, object]:
-        """Return parameters that let moves overlap. Only a single graph's network knows them."""
+        """Return the settings that let moves overlap, taken from a single graph's network."""
         return first_system(self.hunt, self.hunt.nodes[-1]).racing_settings()
 
     def builder(self) -> NoReturn:

@@ -12,7 +12,8 @@ from typing import Any, cast
 
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, SettingKey
 
-# The stored key of each field. A field at its default is left out, so a flag's value is unneeded.
+# The key under which each field is stored. Fields with their default value are omitted, so for a
+# flag the key's presence is enough.
 KEYS = {
     "distinct_messages": "distinct messages on an unordered channel",
     "parallel_connections": "live connections between two nodes",

@@ -85,7 +85,7 @@ def require_writable_file(path: Path) -> None:
 
 
 def write_text(path: Path, text: str) -> None:
-    """Write UTF-8 with `write_bytes`. Line endings stay as they are on Windows, so hashes agree."""
+    """Write the text atomically as UTF-8. Keep its line endings on Windows too, so hashes agree."""
     write_bytes(path, text.encode(errors="backslashreplace"))
 
 

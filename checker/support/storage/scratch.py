@@ -19,7 +19,8 @@ try:
 except ImportError:  # Windows
     fcntl = None  # type: ignore[assignment]
 
-# A folder gets its final name only once it is locked, so it is never taken for a leftover.
+# The name prefix of scratch folders. A folder gets it only once it is locked, so that no other
+# process removes the folder as abandoned.
 LOCKED_PREFIX = "roamcheck-scratch-"
 UNLOCKED_PREFIX = "roamcheck-new-"
 LOCK_RETRIES = 20

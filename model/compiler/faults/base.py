@@ -27,8 +27,8 @@ Append = Callable[[Any, tuple[Any, ...]], Value]
 class Fault:
     """One optional feature of a network's model. By default, each method changes nothing."""
 
-    # Maps the tags of this fault's slots (tag, u, v) that are not queues of pending work to their
-    # default values. It is for layouts that do not list their slots in advance, but ask `has_slot`.
+    # The default value, by tag, of each of this fault's slots (tag, u, v), except queues of pending
+    # work. It serves layouts that ask `has_slot` instead of listing their slots in advance.
     standing_slots: ClassVar[Mapping[str, Value]] = {}
 
     def __init__(self, layout: NetworkLayout) -> None:
@@ -100,7 +100,10 @@ class Fault:
 
 
 def node_classes(net: Network) -> Iterator[tuple[str, type]]:
-    """Yield each node's name and class, for each initial state. Snapshots count too."""
+    """Yield each node's name and class, for each initial state.
+
+    For a snapshot, the immutable stand-in for a node object, yield that object's class.
+    """
     for nodes in net.initial_nodes():
         for name, node in nodes.items():
             yield name, kind_of(node)

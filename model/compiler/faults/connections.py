@@ -155,7 +155,9 @@ class ConnectionExecution(StepExecution):
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
-        """Return what may remain of the messages that `side.node` had in flight."""
+        """Return an `Ended` for each prefix of `side.node`'s messages in flight that may
+        survive.
+        """
         shortest = len(messages) if is_graceful else 0
         lengths = range(len(messages), shortest - 1, -1)
         return [Ended(side.peer_number, messages[:length]) for length in lengths]
@@ -231,8 +233,8 @@ class ConnectionExecution(StepExecution):
 
     def crash(self, name: str) -> Iterator[StepExecution]:
         """End all of a node's connections, then stop it. Its peers notice that later."""
-        # Look in both places: a random run omits empty slots from `values`, and a deployed node has
-        # slots that its layout lacks.
+        # Look for the node's connections in both `values` and the layout. A random run omits empty
+        # slots from `values`, and a deployed node has slots that its layout lacks.
         slots = (("live", name, other) for other in self.layout.nodes)
         peers = [slot[-1] for slot in slots if slot in self.values or slot in self.layout.slot]
         closing = [(other, number) for other in peers for number in self.numbers(name, other)]

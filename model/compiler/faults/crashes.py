@@ -20,7 +20,7 @@ REMAINING = ("crashes",)  # the slot of the crashes left: a tuple with one numbe
 
 
 def recovering(node: str) -> SlotName:
-    """Return the slot that says whether the node has crashed under the budget."""
+    """Return the name of the flag for a node that is down through `crashes`, not a `Crash` move."""
     return "recovering", node, ""
 
 
@@ -48,7 +48,10 @@ class Crashes(Fault):
         return {REMAINING: self.layout.crashes.counters, **flags}
 
     def steps(self, factory: StepFactory) -> Iterator[Step]:
-        """Yield an optional crash and a fair restart for each node that may crash."""
+        """Yield a crash step and a restart step for each node that may crash.
+
+        The crash need never happen, but the restart must eventually follow it.
+        """
         for node in self.crashing_nodes():
             arguments = (("who", node), ("budget", "crashes"))
             reads, appends = move_accesses(self.layout, Crash(node))
@@ -76,13 +79,15 @@ class Crashes(Fault):
     def restart(
         self, factory: StepFactory, node: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
-        """Restart a node, provided that it crashed under the budget and not by a `Crash` move."""
+        """Restart a node, provided that the `crashes` budget crashed it, and not a `Crash` move."""
         if not slots[recovering(node)]:
             return iter([Disabled(f"{node} has crashed under the `crashes` budget")])
         return move_outcomes(factory, Restart(node), slots)
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
-        """Make a crash or restart of node `u` read whether it has crashed under the budget."""
+        """Return the extra slot that a crash or restart of node `u` reads: its `recovering`
+        flag.
+        """
         return [recovering(u)] if purpose == "crash" else []
 
     def finish(self, execution: StepExecution) -> None:

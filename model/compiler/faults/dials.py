@@ -1,10 +1,10 @@
 """Open a model's TCP connections, and serve a node's `Open` and `Close` requests.
 
-A *dial* is a request to open a connection. Both nodes learn of the new connection in one step,
-unless it *races* with another connection between them that is live, being opened or requested. Then
-either node may also learn of it first. So two nodes that dial each other can see their two
-connections in opposite orders, while a model without races needs no states for half-open
-connections. With `late_accepts`, every dial races.
+A *dial* is a request to open a connection. Normally both nodes learn of the new connection in one
+step, which saves the states for half-open connections. But a dial *races* if another connection
+between them is live, being opened or requested. Then either node may also learn of it first. So two
+nodes that dial each other can see their two connections in opposite orders. With `late_accepts`,
+every dial races.
 
 A node's dials are answered in order, because its next request waits for the answer. `tcp.py` lists
 the state variables.
@@ -91,7 +91,10 @@ class TcpExecution(ConnectionExecution):
         return self.values.get(("opening", other, node), ())  # type: ignore[no-any-return]
 
     def is_simple(self, node: str) -> bool:
-        """Return whether the node's first request can be served as with one link per peer."""
+        """Return whether the node's first request can be served as if each peer had just one link.
+
+        It cannot if it names a particular connection, races, or opens a parallel connection.
+        """
         request = self.requests(node)[0]
         if not all(isinstance(entry, str) for entry in chain(*parts_of(request))):
             return False
@@ -139,12 +142,14 @@ class TcpExecution(ConnectionExecution):
         elif self.can_reach(node, peer):
             for branch in self.connect(node, peer, instead_of, request):
                 yield branch.outcome(is_urgent=is_urgent)
-        else:  # a dial that fails may take any time
+        else:  # not urgent, since a dial may take any time to fail
             self.call(node, "open_failed", peer)
             yield self.outcome()
 
     def is_dropped(self, node: str, dial: Dial) -> bool:
-        """Return whether a dial has no effect."""
+        """Return whether a dial is ignored: its peer is the node itself, or has enough
+        connections.
+        """
         limit = self.layout.connections
         if dial.other == node:
             return True

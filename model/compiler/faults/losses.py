@@ -51,7 +51,7 @@ def lose(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[
             return [link_is_down if messages else is_empty]
         outcomes: list[Outcome] = []
         for k, message in enumerate(messages):
-            # Losing either of two equal neighbours gives the same state.
+            # Skip a message that equals the one before it: losing either gives the same state.
             if k == 0 or not is_same(message, messages[k - 1]):
                 rest = messages[:k] + messages[k + 1 :]
                 outcomes += report_loss({**slots, channel: rest}, slots, message, {})
@@ -93,7 +93,7 @@ def lose(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[
 
 
 def lose_duplicate(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-    """Yield the steps that duplicate a message and lose the copy, which only spends budget."""
+    """Yield the steps that duplicate a message and lose the copy. They change only the budget."""
     return factory.steps_per_message(
         channel,
         "lose duplicate",

@@ -81,9 +81,9 @@ class Partitions(Fault):
         return [("blocked", u, v) for u, v in move.directions() if v in peers[u] or self.is_watched]
 
     def slots(self) -> Mapping[SlotName, Value]:
-        """Return the initial slots: each direction's bits of causes, and STATUS.
+        """Return the initial slots: one per direction, with a bit for each cause that blocks it.
 
-        STATUS holds (budget left, active causes).
+        The further slot STATUS holds (budget left, active causes).
         """
         return {**dict.fromkeys(self.flags, 0), STATUS: (self.net.partitions, 0)}
 
@@ -112,7 +112,7 @@ class Partitions(Fault):
             yield from factory.make_steps(action, (*arguments, BUDGETED), kind, *implementation)
 
     def reads(self, purpose: str, u: str, v: str) -> Iterable[SlotName]:
-        """Make deliveries and link changes read whether the direction from u to v is blocked."""
+        """Return the slot that says whether u to v is blocked, for a delivery or a link change."""
         return [("blocked", u, v)] if purpose in ("deliver", "relink") else []
 
     def arrive(self, slots: SlotValues, channel: Channel, arrival: Arrival) -> Arrival | Disabled:

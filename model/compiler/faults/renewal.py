@@ -1,18 +1,19 @@
 """Model `concurrent_moves`, which limits how many moves of the environment happen at once.
 
 Deep bugs need many moves, but few at a time. A total limit (`at_most`) misses those bugs, and with
-no limit the moves pile up messages for ever. So a state counts only the `may` moves since the
-network was last idle, with no work *pending*. A step then *renews* the budget.
+no limit the moves pile up messages for ever. So only the optional (`may`) moves since the network
+was last idle are counted. When no work is *pending*, a *renewal* step refills the budget.
 
-Counting too little as pending only adds executions. Counting too much stops the moves for good, and
-hides bugs. So work is pending only if it can go on without a move: a protocol step is enabled, or a
-queue is counting down to one. A deferred or blocked message is not pending, since it may be waiting
-for a move. Nor is a timer or a failing `Open`, which may repeat until then.
+Treating too little as pending only adds executions. Treating too much as pending stops the moves
+for good, and hides bugs. So work is pending only if it can go on without a move: a protocol step is
+enabled, or a queue is counting down to one. A deferred or blocked message is not pending, since it
+may be waiting for a move. Nor is a timer or a failing `Open`, which may repeat until a move
+happens.
 
-The renewal is optional and changes only the budget, so it does not affect quiescence. Every cycle
-with a move contains it. It is *transient*: a fair execution takes it only finitely often. So
-liveness is judged on the executions whose moves eventually stop, as with `at_most`. If timeouts
-count as moves, periodic timers need renewals for ever, so the moves are transient instead.
+The renewal is optional and changes only the budget, so it does not affect quiescence. A fair
+execution renews only finitely often, and moves cannot go on without renewals. So liveness is judged
+on the executions whose moves eventually stop, as with `at_most`. If timeouts count as moves,
+periodic timers need renewals for ever. Fairness then limits the moves instead.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ class Renewal(Fault):
         def is_covered(values: tuple[Any, ...]) -> Violation | None:
             return OUTSIDE_CONSTRAINT if values[0].concurrent_moves < 0 else None
 
-        if self.net.counts_timeouts:  # unnamed, since results state this bound anyway
+        if self.net.counts_timeouts:  # this constraint needs no name: results state it anyway
             bounds.predicates.append(Predicate((self.layout.slot[BUDGET],), is_covered))
 
     def renewed(self, budget: Any) -> Any:
@@ -92,7 +93,8 @@ class Renewal(Fault):
         yield Step(
             RENEW,
             (),
-            # A cycle with a step of the kind MAY would not refute termination.
+            # If timers need renewals, avoid the kind MAY: a cycle with such a step would not count
+            # as a failure to terminate.
             StepKind.LOSS if self.net.counts_timeouts else StepKind.MAY,
             act=renew,
             footprint=Footprint(reads=(budget,)),

@@ -69,7 +69,8 @@ class Tcp(Fault):
     def __init__(self, layout: NetworkLayout) -> None:
         super().__init__(layout)
         layout.execution_class = TcpExecution
-        # A connection that only one end knows needs the slots of several lanes.
+        # With `late_accepts`, only one end may know of a connection. That needs the "opening"
+        # slots, which exist only with several lanes.
         least = 2 if self.net.late_accepts else 1
         layout.lanes = max(layout.learned.parallel_connections, least)
         # `links` has each pair of nodes that can ever be connected, and `directions` has it both
@@ -137,8 +138,9 @@ class Tcp(Fault):
         return [*self.layout.lane_slots((u, v)), *tagged]
 
     def append_function(self, name: SlotName, inner: Append) -> Append:
-        """Return the append function for a slot. For link requests, it reports each `Open` that is
-        dropped as a repeat.
+        """Return the function that appends to a slot.
+
+        For a queue of link requests, that function reports each `Open` that it drops as a repeat.
         """
         if not has_tag(name, "wish"):
             return inner

@@ -166,12 +166,13 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
     if not suspects:
         return []
     recorded = outcome({each.path: each.recording() for each in suspects})
-    # Try small sets first: pinning a stateful object, such as a cipher, spoils a trial.
+    # Try small sets first: pinning a function that returns a stateful object, such as a cipher, can
+    # make a trial fail.
     trials = [[each for each in suspects if each.known_stub]]
     trials += [[each] for each in suspects]
     trials += [suspects[:count] for count in range(2, len(suspects) + 1)]
     needed = next(filter(agrees, trials), [])
-    for suspect in reversed(needed):  # a later call may only pass on what an earlier one drew
+    for suspect in reversed(needed):  # drop later calls first: they may just relay an earlier draw
         if agrees(rest := [each for each in needed if each is not suspect]):
             needed = rest
     return needed
@@ -180,7 +181,7 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
 def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
     """Call `run`, and return the stubbable functions that led to a library's compiled code.
 
-    They are in call order, since a later call may only pass on what an earlier call drew.
+    They are in call order, since a later call may merely pass on an earlier call's random value.
     """
     found: list[Suspect | None] = []
     visited = set()

@@ -32,8 +32,8 @@ from .runtime.lasting import UNWATCHED, WATCHER, Effect, watched_by
 from .runtime.precision import precision_of
 from .savepoint import DataSavepoint, DurableValue, durable_values
 
-# A step may make only a limited number of choices. So each time this many moments have passed, a
-# single choice covers one more moment than before.
+# A step may make only a limited number of choices, so one choice covers several moments. That
+# number starts at 1, and grows by 1 each time this many moments have passed.
 MOMENTS_PER_WIDENING = 16
 # The attributes of the event loop that matter after a crash.
 LOOP_FIELDS = ("disk", "draws", "globals", "failed")
@@ -66,7 +66,8 @@ class Moment:
         A savepoint does not look into the loop, so the parts that matter are listed here.
         """
         loop = self.program._loop
-        # A property may query a database, and would find later commits in its write-ahead log.
+        # Save SQLite's write-ahead logs too. Otherwise a property that queries a database would see
+        # commits made after the crash.
         files = loop.disk and (loop.disk.root, loop.disk.logs, *map(vars, loop.disk.logs))
         # The program's own versions of global containers.
         containers = COPIES.hold(self.program).globals
@@ -84,8 +85,9 @@ class Moment:
             self.savepoint.roll_back()
             for name in LOOP_FIELDS:  # also drops fields added later, such as a new disk
                 fields.pop(name, None)
-            # Nothing reads `is_cut`. It keeps this state from equalling that of a running program,
-            # which the search might otherwise restore by replaying this cut step.
+            # `is_cut` only makes this state differ from every state of a running program. If the
+            # two were equal, the search might restore the running program by replaying this cut
+            # step.
             fields.update(self.fields, is_cut=True)
         for name, value in durable_values(self.program, references).items():
             if not (value.is_readable and value.equals(self.durable[name])):
@@ -138,8 +140,8 @@ class Cutter:
         if self.passed == self.chosen:
             text += effects.unguarded(current_line)
             self.moment = effects.unguarded(Moment, self.program, effects, text)
-            # The rest of the step will be undone. To pause it for another input would only repeat
-            # this outcome, so that choice is turned off.
+            # The rest of the step will be undone, so pausing it for another input would give the
+            # same outcome again. Turn that choice off.
             vars(effects)["pick_overlap"] = lambda: 0
 
     @contextmanager
@@ -203,7 +205,8 @@ def crash_watch(program: Any, effects: Effects) -> AbstractContextManager[None]:
     """
     if isinstance(cutter := WATCHER.value, Cutter):
         return cutter.watching()
-    # `missing_options` lists only the nodes that may crash, but never within a step.
+    # `missing_options` lists the nodes that may crash only between steps. Only they need the
+    # warning.
     option = precision_of(effects).surroundings.missing_options.get(effects.name)
     return UNWATCHED if option is None else LateSaves(program, effects, option).watching()
 

@@ -69,7 +69,8 @@ class ProgramSummarizer(Summarizer):
                 return LABELS[item].value
             if (base := item.__bases__[-1]).__module__ in IMITATED_MODULES:
                 return str(vars(item).get("_stored_label", base.__name__))
-        # Releases up to 0.4 stored a private name here, so this digest cannot match their digests.
+        # Releases up to 0.4 hashed a private name here. Record that this digest cannot match the
+        # digest in a trace from those releases.
         self.is_as_released = False
         return ""
 
@@ -153,8 +154,8 @@ class DetailedSummarizer(ProgramSummarizer):
                 return type(function) is FunctionType and is_user_code(function)
             for _, name, closure, *_ in self.linked_records((part,)):
                 if self.references.resolve(name) is FunctionType:
-                    # A closure's first part names its code. Only a library's has a "module:"
-                    # prefix.
+                    # A closure's first part is the name of its code. That name has a "module:"
+                    # prefix only for a library's code.
                     return ":" not in closure[0][1]
         return False
 

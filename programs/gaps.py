@@ -100,10 +100,10 @@ def awaits_start(program: Any, peer: str) -> bool:
 
 
 def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[str, str]]:
-    """Yield (assumption, node) for each first datagram of `node` that never arrived too early.
+    """Yield (assumption, node) for each receiver assumed to start before `node`'s first datagram.
 
-    A datagram is *early* if it found no socket in some execution, so that case was checked. `sent`
-    and `early` hold (sender, receiver, destination).
+    No assumption is needed if the datagram was *early* in some execution, and found no socket: that
+    case was checked. `sent` and `early` hold (sender, receiver, destination).
     """
     sent = {each for build in builds for each in build.first_datagrams}
     early = {each for build in builds for each in build.early_datagrams}
@@ -113,7 +113,10 @@ def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[
 
 
 def start_orders(answers: Collection[FirstAnswer]) -> Iterator[tuple[str, str]]:
-    """Yield (assumption, node) for each first dial that was not refused in any execution."""
+    """Yield (assumption, node) for each peer assumed to start before a node's first dial.
+
+    No assumption is needed if some execution refused the dial, since that case was checked.
+    """
     refused = {(each.node, each.peer, each.port) for each in answers if each.is_refusal}
     for node, peer, port, _ in sorted(answers):
         if refused.isdisjoint({(node, peer, port), (node, peer, 0)}):

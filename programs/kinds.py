@@ -9,7 +9,7 @@ OWN_ATTRIBUTES = ("_loop", "_settings", "_overlaps")
 
 
 def is_program_class(kind: object) -> bool:
-    """Return `issubclass(kind, Program)`, for modules that `Program`'s own module imports."""
+    """Return `issubclass(kind, Program)`, without importing `Program`, which would be circular."""
     return runtime_of(kind) is not PLAIN_RUNTIME
 
 

@@ -39,7 +39,7 @@ STEPS_PER_FLOAT_STEP = 4  # audit steps for each input that is repeated with rea
 
 class ProgramLockstep(NetworkLockstep):
     def __init__(self, *arguments: Any) -> None:
-        """Add a cache of comparisons, and the histories that await `repeat_with_floats`."""
+        """Set up a cache of comparisons, and a table of histories to repeat with real floats."""
         super().__init__(*arguments)
         sealed = sealed_packages(self.compiler.net)
         self.shapes = partial(shape_unless_sealed, program_shape, sealed)
@@ -50,7 +50,9 @@ class ProgramLockstep(NetworkLockstep):
     @property
     @override
     def base_steps(self) -> int:
-        """The base number of steps to audit. A step costs ten times that of a class node."""
+        """The base number of steps to audit. It is low, as a step costs ten times a plain
+        node's.
+        """
         return 60
 
     @staticmethod
@@ -89,8 +91,8 @@ class ProgramLockstep(NetworkLockstep):
             names.add(definition.name)
             left -= history.length
             if tells_readings_apart(definition, history):
-                # Use a temporary clock to record that the node needs more float-like readings.
-                # `verify` then raises RebuildModel.
+                # Record, through a temporary clock, that this node's stand-ins must act more like
+                # floats. `verify` then raises RebuildModel.
                 Clock(definition.name, definition.precision).readings.need_plainer()
                 definition.precision.verify()
         pending.clear()
@@ -112,7 +114,7 @@ class ProgramLockstep(NetworkLockstep):
         self.executor.rng.setstate(rng_state)
         self.taken = taken
         self.agreed = agreed
-        # Otherwise the memo would just repeat the difference.
+        # Clear the cached comparisons, or the repeat would reuse the first try's difference.
         self.compared.clear()
         return self.run_uncollected(budget, max_length)
 

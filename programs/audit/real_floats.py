@@ -43,10 +43,10 @@ def entries_of(history: InputLog | None) -> Iterator[InputLog]:
 
 
 def unpacked(send: Any) -> Any:
-    """Return a send in a form that is the same with stand-ins and with floats.
+    """Return a sent message in a form that can be compared across the two kinds of reading.
 
     Only a `Note`, a message to a monitor, may hold a clock reading. Its payload, `word`, is
-    unpacked, because the reading's class decides whether the payload was serialized.
+    unpacked, because it may have been serialized with one kind of reading but not the other.
     """
     return (send.to, unpack(send.word)) if isinstance(send, Note) else send
 
@@ -63,7 +63,7 @@ def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None
     precision.tick = precision_of(definition).tick
     precision.number = number
     entries = [*entries_of(history)][-2::-1]  # without `__init__`
-    # Each choice must fall as it did the first time.
+    # Each nondeterministic choice must take the same option as in the recorded run.
     choices = (index for entry in entries for index in entry.script)
     seen: list[Any] = []
     try:
@@ -120,9 +120,10 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
 
     searched = run(None)
     real = run(plain)
-    # Two runs with floats differ if the program depends on object addresses.
+    # If even two runs with floats differ, as when the program depends on object addresses, the
+    # stand-ins cannot be blamed.
     if not differ(searched, real) or differ(real, run(plain)):
         return False
-    # The search's readings also differ in value: they are rounded, and break ties on purpose. So
-    # repeat both runs with the same values as before, but in another class.
+    # Stand-ins also differ from floats in value: they are rounded, and break ties on purpose. To
+    # rule that out as the cause, repeat each run with its own values in another class.
     return differ(searched, run(lambda _, stand_in: stand_in)) or differ(real, run(unrounded))

@@ -82,7 +82,7 @@ def read_helper(helper: object) -> dict[str, Any]:
 
 
 def read_whole(reader: Reader, value: object) -> dict[str, Any]:
-    """Reduce a value to what the freezer's `reader` defines as its state."""
+    """Return the parts that make up a value's whole state, according to the search's `reader`."""
     return {"(compared as)": tuple(reader.read(value))}
 
 
@@ -109,10 +109,10 @@ def are_redefined(*values: Any) -> bool:
 
 @class_cache
 def program_shape(kind: Any) -> Shape:
-    """Return how to compare instances of `kind`: `shape_of(kind)` plus the readers for asyncio.
+    """Return the `Shape` by which to compare instances of `kind`, with the readers for asyncio.
 
-    `is_mutable` means that it matters which references share an instance, as for a future.
-    `is_value` means that `==` decides, which would bypass the readers.
+    In a `Shape`, `is_mutable` means that it matters which references share an instance, as for a
+    future. `is_value` means that instances are compared by `==`, without the readers.
     """
     shape = shape_of(kind)
     # A reader that `is_whole` defines all of the state, so items and attributes are left out.

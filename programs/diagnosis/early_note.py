@@ -36,10 +36,10 @@ def explaining(check: Check, progress: Observer | None) -> Observer:
     wording = diagnostician(builder, check.options)
 
     def find_note() -> str | None:
-        """Return the note, or None if no cause is found yet.
+        """Return a note on why the search may not end, or None if no cause is found yet.
 
-        A growing value is sought only once. Data that multiplies the states by recording the past
-        is sought each time, since it may show only later.
+        Only the first call looks for a value that keeps growing. Every call looks for unreadable
+        objects that multiply the states, since those may show only later.
         """
         from roamcheck.checker.core.diagnosis.explain import quick_cycle
         from roamcheck.programs.diagnosis.growth import history_advice
@@ -57,7 +57,7 @@ def explaining(check: Check, progress: Observer | None) -> Observer:
         return wording.after_outlook(advice) if advice else None
 
     def callback(reached: Progress) -> None:
-        """Pass the progress on to `following`. After `due`, also look for a note."""
+        """Pass the progress on to the next callback. After the time `due`, also look for a note."""
         nonlocal due, following
         if (now := monotonic()) > due:
             due = now + (now - began)  # look ever less often: each look reads all local states

@@ -98,7 +98,7 @@ CLOCK_ADVICE = (
 
 
 class Place(NamedTuple):
-    """Where a program keeps a value. A place that sorts earlier explains growth better.
+    """An attribute or variable in a program's code. The likeliest cause of growth sorts first.
 
     "{}" in `name` stands for the node's name. `attribute` is set if `ignore` could name the place.
     """
@@ -252,7 +252,7 @@ class Cause(NamedTuple):
 
     part: str
     adds: str | None = None  # how much the part grows in each round
-    reason: str = ""  # a sentence, if the part does not speak for itself
+    reason: str = ""  # an extra sentence of explanation, if one is needed
     ignorable: tuple[str, ...] = ()  # ignoring these attributes would let states repeat
 
 
@@ -274,7 +274,7 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         except OutOfTime:
             if cycle is None:
                 raise
-            break  # growth that lasts this long is too much for a search, even if it ends
+            break  # even if the growth ends later, it is too much for a search
         if run.fired and all(run.clock(name).bounds.end < inf for name, _ in run.fired):
             return None  # `clock_limit` will end the run
         for name, history in samples.items():
@@ -341,7 +341,7 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
         advice = f"{MATTERING_ADVICE.format(', '.join(mattering))} {advice}"
     return GrowingCycle(
         part=cause.part,
-        # Without a timer, a round is an arbitrary number of steps, so an amount would mislead.
+        # If no timer fires, a round is an arbitrary number of steps, so omit the growth per round.
         adds=cause.adds if run.fired else None,
         steps=tuple(steps),
         rounds=run.rounds,
@@ -380,8 +380,9 @@ def mattering_functions(run: LongRun, names: Sequence[str]) -> list[str]:
 
 
 def may_ignore(run: LongRun, name: str, attributes: Sequence[str]) -> bool:
-    """Return whether `ignore` may be advised: no property reads, and no method compares, any of
-    these attributes.
+    """Return whether it seems safe to advise leaving these attributes out of states.
+
+    It does if no property reads any of them, and no method compares any of them.
     """
     kinds = {type(value) for _, value in placed_values(run.program(name))}
     own = [kind for kind in kinds if not is_standard(kind)]
@@ -407,7 +408,7 @@ def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int)
     own = [place for place in rising if not place.is_inner]
     if not rising or (unreadable and not own):
         return unreadable
-    # The clock rises along with any counter, so a counter says more.
+    # Blame a counter rather than the clock, which rises whenever a counter does.
     place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
     # `step` is None unless each round adds the same amount. The clock's step is not worth showing.
     step = per_round(histories[place][-3:], spacing)
@@ -440,7 +441,7 @@ def unreadable_cause(state: LocalState) -> Cause | None:
 
 class Holders(NamedTuple):
     text: str  # such as "the attribute parser of a holds a pyexpat.xmlparser"
-    ignorable: tuple[str, ...]  # the attributes to ignore to make all readable; empty if none do
+    ignorable: tuple[str, ...]  # ignoring these hides every unreadable object; empty if none do
 
 
 def unreadable_holders(state: LocalState) -> Holders:
@@ -491,7 +492,7 @@ def totals(program: Any) -> Counter[Place]:
         elif isinstance(value, asyncio.Task):
             sums[TASKS] += not value.done()
         elif isinstance(value, Clock):
-            # Below the level ABSOLUTE, states omit the time itself, so its rise is harmless.
+            # Count the time only if states include it, which they do from level ABSOLUTE.
             sums[CLOCK] += value.time.now if value.readings.level >= ABSOLUTE else 0
         elif items := items_of(value):
             sums[place] += len(items)

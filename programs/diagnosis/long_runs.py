@@ -81,9 +81,9 @@ class LongRun:
         self.watch_subjects(self.slots)
 
     def watch_subjects(self, changed: Iterable[str]) -> None:
-        """Update the views, and record the last timers that fired as the cause of any change.
+        """Update each view. If any has changed, record the latest timers to fire as the cause.
 
-        That blame is fair: unless the run is hasty, a timer fires only when nothing else is
+        They are the likely cause: unless `is_hasty`, a timer fires only when nothing else is
         pending.
         """
         before = dict(self.views)
@@ -197,8 +197,8 @@ class LongRun:
             rank = 3
         else:
             rank = 0 if self.is_hasty else 2
-        # An action's further outcomes, such as pausing a busy loop for another input, have the
-        # argument "way". They go after its first outcome.
+        # A step with the argument "way" is an alternative outcome of an action, such as pausing a
+        # busy loop for another input. It sorts after the action's first outcome.
         return rank, "way" in arguments
 
     def looping_function(self, name: str, timer: Timer) -> str | None:

@@ -77,7 +77,7 @@ class View:
         self.now = program._loop.clock.time.now
         self.names = set(names)
         self.data: list[object] = []  # plain values, in the order of the walk
-        self.ahead = 0  # how far ahead the latest stored time lies, such as a lease's end
+        self.ahead = 0  # how far in the future the latest stored time, such as a lease's end, is
         self.visited: dict[int, object] = {}  # by address
         self.add(program, names)
         for label, value in program._loop.globals.items():

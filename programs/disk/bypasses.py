@@ -39,7 +39,7 @@ USE_MEMORY = f"{UNSEEN}; give it an io.BytesIO, and copy that to or from the fil
 
 
 def is_own(path: Any) -> bool:
-    """Return whether the program's disk differs from the real one at this path."""
+    """Return whether the program's virtual disk differs from the real disk at this path."""
     disk = running_disk()
     return disk is not None and disk.differs_at(path)
 

@@ -123,7 +123,7 @@ replaces("fstat", by_descriptor=True)(stat)
 
 @replaces("access")
 def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any) -> bool:
-    """Return whether the file exists and, for `X_OK`, has an `x` bit. All else is allowed."""
+    """Return whether the file exists and, for `X_OK`, is executable. Ignore other permissions."""
     try:
         return bool(stat(path, **options).st_mode & 0o111 or not mode & os.X_OK)
     except OSError:
@@ -291,7 +291,10 @@ def is_within(folder: Folder, outer: Inode) -> bool:
 
 @replaces("chmod", "fchmod")
 def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = True) -> None:
-    """Change the permissions. Setting `modified` (to the old time) makes states hold the file."""
+    """Change a file's permissions, but not the time of its last write.
+
+    `modified` is still set, to that old time, since states omit a file that lacks it.
+    """
     disk = own_disk()
     inode = disk.find(path, dir_fd, follow_symlinks)
     with lasting("disk write"):
@@ -459,7 +462,7 @@ def posix_fallocate(fd: int, offset: int, length: int) -> None:
 @replaces("fsync", "fdatasync", "set_inheritable", "posix_fadvise", by_descriptor=True)
 @replaces("lockf", module=fcntl, by_descriptor=True)  # no other process can hold this lock
 def require_open(fd: int, *_: object) -> None:
-    """Do nothing but fail for a bad descriptor. Here each write is durable even without `fsync`."""
+    """Replace calls like `fsync` by a check that `fd` is open. Each write is durable already."""
     own_disk().opened(fd)
 
 

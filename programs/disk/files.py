@@ -92,8 +92,8 @@ class FileIO(Stream, pyio.RawIOBase):  # type: ignore[misc]
     def fileno(self) -> int:
         """Return the descriptor, but raise if the caller is NumPy or PIL.
 
-        Their C code could not use a virtual descriptor. The error makes them call the file's
-        methods.
+        Their C code could not use a virtual descriptor. After the error, they fall back to the
+        file's methods.
         """
         self._checkClosed()
         if user_of_file(sys._getframe()) in DESCRIPTOR_PROBES:
@@ -175,10 +175,10 @@ class BufferedWriter(Stream, pyio.BufferedWriter):  # type: ignore[misc]
     __class__ = posing_as(io.BufferedWriter)
 
     def write(self, data: Any) -> int:
-        """Buffer the data, but flush it if NumPy or PIL would really have bypassed the buffer.
+        """Buffer the data, and flush it at once if the caller is NumPy or PIL.
 
-        Those libraries call this method only because our `fileno` fails for them. A crash must not
-        lose more data as a result.
+        On a real disk, those libraries bypass the buffer. They call this method only because our
+        `fileno` fails for them, and a crash must not lose more data as a result.
         """
         written = int(super().write(data))
         # On a real disk, `numpy.save` writes past the buffer, unless it has to pickle the array.

@@ -57,7 +57,7 @@ class Database(DumbDatabase, VirtualDatabase):  # type: ignore[misc, valid-type]
         own_disk().add_stream(self)  # so that a normal exit closes it
 
     def _is_current(self) -> bool:
-        """Return whether the program that opened it is running, and has not crashed since."""
+        """Return whether the program that opened this database is running, with no crash since."""
         disk = running_disk()
         return disk is not None and disk.life is self._life
 

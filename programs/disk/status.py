@@ -39,7 +39,9 @@ class Status:
     st_gid = property(lambda _: os.getgid())
 
     def __init__(self, inode: Inode) -> None:
-        """Copy what a later write would change, since a real result is a snapshot."""
+        """Copy the inode's changeable fields, since a later write must not alter a `stat`
+        result.
+        """
         self._inode = inode
         self._modified = inode.modified  # not read yet; None for an unchanged real file
         self.st_mode = inode.mode

@@ -56,7 +56,8 @@ WHOLE_INIT = "no crash falls between the disk writes in __init__ of {}"
 class Detail:
     """A number that keeps growing and that few programs read, such as the time of a write.
 
-    States include the number only if they include the absolute time. Reading it switches both on.
+    States omit the number, so that they can repeat, unless they include the absolute time. Once a
+    program reads the number, states include both.
     """
 
     def __init__(self, clock: Clock, value: int) -> None:
@@ -69,7 +70,7 @@ class Detail:
         return self.value
 
     def compared(self) -> tuple[int, ...]:
-        """Leave the number out of states, unless they hold the absolute time."""
+        """Return `(value,)` if states include the absolute time, and otherwise `()`."""
         return (self.value,) if self.clock.readings.level >= ABSOLUTE else ()
 
 
@@ -206,7 +207,7 @@ class Closable(Protocol):
 
 
 class DatabaseLock(Protocol):
-    """How strongly one connection to SQLite has locked its file."""
+    """The level of the lock that one SQLite connection holds on its file."""
 
     inode: Inode
     lock: int
@@ -247,8 +248,8 @@ class Disk:
         changes = {portable(path): inode for path, inode in self.root.changes()}
         opened = tuple(sorted(self.descriptors.items()))
         databases = (*self.transactions, *self.logs)
-        # `life` has no content, but the comparison sees which open databases refer to the current
-        # one.
+        # `life` is included so that states show which databases were opened since the last crash:
+        # those refer to this very object.
         return self.life, self.working, opened, databases, *sorted(changes.items())
 
     def written(self) -> Iterator[tuple[str, bytes | None]]:
@@ -308,7 +309,7 @@ class Disk:
         return False
 
     def touch(self, *inodes: Inode) -> None:
-        """Set the inodes' `modified` to the program's time, which makes them part of the state.
+        """Mark these inodes as written at the program's present time, so that states include them.
 
         Also add the assumptions about crashes to the verdict, and set `has_written`. From then on,
         a property that uses files is refused, since it would see the real files.
@@ -384,7 +385,9 @@ class Disk:
         return inode if isinstance(inode, Folder) else fail(errno.ENOTDIR, path)
 
     def create(self, place: Place, inode: Inode, path: Any) -> Inode:
-        """Put an inode at a free place, unless its folder is deleted. `path` is for the errors."""
+        """Add an inode under an unused name. Fail, naming `path`, if the folder has been
+        deleted.
+        """
         if place.inode is not None:
             fail(errno.EEXIST, path)
         if not place.folder.links:
@@ -404,7 +407,9 @@ class Disk:
         return descriptor
 
     def opened(self, descriptor: int) -> OpenFile:
-        """Return a descriptor's open file. Raise OSError if closed, and end the check if real."""
+        """Return a descriptor's open file. A closed one raises OSError; a real one ends the
+        check.
+        """
         if descriptor >= 0 and is_real(descriptor):
             refuse_real(f"the real descriptor {descriptor}")
         return self.descriptors.get(descriptor) or fail(errno.EBADF)

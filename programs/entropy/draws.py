@@ -99,16 +99,16 @@ class Draws:
         """
         if count > 1 and self.effects.event not in MAY_BRANCH:
             return IN_CONSTRUCTOR
-        # The limit also ends a loop that redraws until it gets an acceptable value.
+        # Without the limit, a loop that redraws until it likes the value would branch for ever.
         return TOO_MANY if self.combinations * count > MAX_COMBINATIONS else None
 
     def one_number(self, limit: int, reason: str) -> int:
-        """Return a single number below `limit`, for a draw that `reason` keeps from being a choice.
+        """Return one number below `limit`, for a draw whose options cannot all be tried.
 
-        If the step has too many draws, the first `MAX_EXCESS` excess draws get the greatest number.
-        That ends a loop of random sleeps, which would stay within one step if it kept drawing the
-        shortest sleep. It also adds nothing to the state. All other draws get fresh numbers, since
-        the program may be waiting for a different value.
+        `reason` says why. If the step has too many draws, the first `MAX_EXCESS` excess draws get
+        `limit - 1`. A loop of random sleeps then gets a long sleep, which ends the step, whereas
+        the shortest sleep might not. That number also adds nothing to the state. All other draws
+        get fresh numbers, since the program may be waiting for a different value.
         """
         self.excess += 1
         if reason != TOO_MANY or self.excess > MAX_EXCESS:
@@ -117,7 +117,9 @@ class Draws:
         return limit - 1
 
     def choose(self, options: Sequence[T]) -> T:
-        """Return the option for this run of the step. Ask `reason_not_to_choose` first."""
+        """Make the checker try each option, and return this run's. Ask `reason_not_to_choose`
+        first.
+        """
         self.combinations *= len(options)
         chosen: T = self.effects.select(options) if len(options) > 1 else options[0]
         return chosen

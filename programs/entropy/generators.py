@@ -59,13 +59,14 @@ UNSEEDED_STATES: set[int] = set()  # the hashes of the states of unseeded genera
 def is_seeded(generator: Any) -> bool:
     """Return whether code has seeded a generator, as in `Random(42)`, and remember the answer.
 
-    The generator may have been created during an import. If it is still unused, its state shows
-    whether its seed was shorter than a system seed. If it was used before any step saw it, it
-    counts as unseeded, which covers the values that a seed would give.
+    The seeding may have happened unseen, during an import. An unused generator counts as seeded if
+    its state shows a seed shorter than the system's. A generator that was used before any step saw
+    it counts as unseeded, which covers the values that a seed would give.
     """
     state = NATIVE["getstate"](generator)
     is_unused = state[0] == 2**31 and state[-1] == WORDS
-    # A generator in a global holds each program's state in turn, so its address cannot decide.
+    # Remember unseeded generators by state, not by address: one global generator object may be
+    # seeded for one program and unseeded for another.
     if not (has_short_seed(state) if is_unused else id(generator) in SEEDED):
         UNSEEDED_STATES.add(hash(state))
     if hash(state) in UNSEEDED_STATES:
@@ -201,7 +202,9 @@ def fresh_generator(draws: Draws, assumption: str) -> Random:
 
 
 def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
-    """Replace `choice`: try the items, shown as such in a trace. An alphabet gives a fresh item."""
+    """Replace `choice`, so that a trace shows items, not indices. An alphabet gives a fresh
+    item.
+    """
     if not len(seq):
         return original(generator, seq)  # raises
     if is_alphabet(seq):
@@ -227,7 +230,7 @@ def shuffle(draws: Draws, original: Any, generator: Any, x: Any) -> None:
 def sample(
     draws: Draws, original: Any, generator: Any, population: Any, k: int, *, counts: Any = None
 ) -> Any:
-    """Replace `sample`: each item is a choice. For a token, or too many outcomes, try just one."""
+    """Replace `sample`: try every sample, or just one if there are too many or it is a token."""
     original(seeded(0), population, k, counts=counts)  # raises for wrong arguments
     if counts is None:  # with `counts`, the original calls `sample` again without them
         count = math.perm(len(population), k)
@@ -291,8 +294,9 @@ def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[
 def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **options: Any) -> Any:
     """Replace a distribution such as `gauss` with a choice between its sampled extremes.
 
-    Sampling is the checker's own work, so it runs unguarded. If no choice is allowed, `one_number`
-    decides: its maximum selects the greatest value, and any other number seeds one real draw.
+    The sampling is the checker's own work, so it runs unguarded. If no choice is allowed, the
+    result is the upper extreme if `one_number` gives its maximum, and else one real draw seeded
+    with that number.
     """
     find = partial(extremes_of, original, *arguments, **options)
     least, greatest = draws.effects.unguarded(find)

@@ -33,7 +33,7 @@ def random_bytes(draws: Draws, size: int, flags: int = 0) -> bytes:
 
 
 def getnode(draws: Draws) -> int:
-    """Derive a hardware address from the node's name, as if each had a machine of its own."""
+    """Return a MAC address derived from the node's name, as if each node had its own machine."""
     return int.from_bytes(shake_128(draws.effects.name.encode()).digest(6))
 
 

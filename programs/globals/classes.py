@@ -44,7 +44,7 @@ class StepClasses:
     """The set of classes that steps have defined, as opposed to those that existed before."""
 
     def __init__(self, references: References) -> None:
-        """Note every class that exists now, and extend the layouts that are cached already."""
+        """Record which classes exist before the steps, and apply `layout` to the cached layouts."""
         self.references = references
         # The classes that exist now, by address. There may be thousands, for which a
         # `WeakValueDictionary` would be slow to fill and to free.
@@ -67,11 +67,10 @@ class StepClasses:
         return item.__flags__ & (HEAP_TYPE | IMMUTABLE_TYPE) == HEAP_TYPE
 
     def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
-        """Return `layout`, extended for instances of `layout.kind` that a step may create.
+        """Return `layout`, extended to compare the classes and caches that a step may create.
 
-        Instances that are classes are compared by their members, and cached functions by their
-        entries. `is_step_class` means that a step defined `layout.kind`, so an instance's class is
-        compared like a field.
+        A class is compared by its members, and a cached function by its entries. If a step defined
+        `layout.kind` itself (`is_step_class`), an instance's `__class__` is compared like a field.
         """
         if issubclass(layout.kind, type):
             adapter = Adapter(OPAQUE, read_class)
@@ -89,7 +88,8 @@ class StepClasses:
                 del self.references.classes[kind]
 
     def first_equal(self, code: CodeType) -> CodeType:
-        """Return the first code object seen that equals `code`, if `code` was generated.
+        """Return one shared object for all equal copies of generated code, and other code
+        unchanged.
 
         For example, `dataclass` generates equal methods anew in each copy of a program.
         """

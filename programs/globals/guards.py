@@ -71,7 +71,9 @@ class OwningGuards(ProgramGuards):
 
     @override
     def enter(self, frame: FrameType) -> None:
-        """Handle a new frame, and add an assumption for each sealed package met so far."""
+        """Guard a call that is starting, and add an assumption for each sealed package met so
+        far.
+        """
         super().enter(frame)
         if (effects := RUNNING.effects) is not None:
             for package in self.shared.scan.sealed_met:
@@ -133,16 +135,19 @@ class OwningGuards(ProgramGuards):
 
     @override
     def after_call(self, where: object) -> None:
-        """Raise ModelError, blaming the call `where`, if shared state is still changed.
+        """Raise ModelError if the call `where` has left a change in state that all nodes share.
 
-        For a program, `finish_call` has just compared everything, so only `suspects` are checked.
+        For a program, `finish_call` has just compared everything, so only the watches that it left
+        in `suspects` are checked.
         """
         suspects, self.suspects = self.suspects, None
         self.require_unchanged(self.shared.scan.watches if suspects is None else suspects, where)
 
     @override
     def note_cached(self, frame: FrameType, result: object) -> None:
-        """Watch what a cached function returns outside programs, since later callers share it."""
+        """Watch a cached function's result, which later callers share, unless a program is
+        running.
+        """
         if RUNNING.effects is None:  # a program has a cache of its own
             super().note_cached(frame, result)
 

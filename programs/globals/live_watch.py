@@ -88,7 +88,7 @@ class LiveWatch:
         self.is_watching = False  # whether the present step is watched
         self.watch_until = 0  # watching may stop once `steps` exceeds this
         self.is_void = False  # whether the present run must be repeated
-        self.has_news = True  # whether the last watched run has met new code
+        self.has_news = True  # whether the last watched run executed code not seen before
         self.needs_hook = False
         self.sees_all_code = False  # whether unwatched steps have the hook too, to notice new code
         # The checksums of run prefixes whose steps have all run under the hook in this process.
@@ -181,9 +181,10 @@ class LiveWatch:
         return len(self.shared.owned), len(references.hashes.twins)
 
     def find_spec(self, *_: object, **__: object) -> None:
-        """Void the run if an unwatched step imports a module, which would keep the stubs it saw.
+        """Void the run and stop the import if an unwatched step imports a new module.
 
-        Python calls this for each new module, since `attempt` puts this object on `sys.meta_path`.
+        The module would keep references to the step's stubs. Python calls this method for each new
+        module, since `attempt` puts this object on `sys.meta_path`.
         """
         if RUNNING.effects is not None and self.shared.running and not self.is_watching:
             self.is_void = True
@@ -204,7 +205,7 @@ class LiveWatch:
         self.likeliest = []
         budget = 2 * COST_PER_CALL
         for watch in self.shared.by_priority():
-            # Skip a watch whose `read` makes new objects each time, since it always looks touched.
+            # Skip a watch whose `read` makes new objects each time: it would always seem changed.
             is_quick = watch.read is not read_opaque and watch.is_untouched()
             if is_quick and watch.cost() <= budget and not is_boilerplate(watch):
                 budget -= watch.cost()
@@ -281,15 +282,16 @@ class LiveWatch:
     def inspect(self, effects: LiveCall) -> None:
         """Take a snapshot of a program, to find its sets and the assumptions that a verdict needs.
 
-        A live run otherwise takes no snapshots, and would miss both. Snapshots are slow, so one is
-        taken if the program's tasks wait in new places, and otherwise only occasionally.
+        Both are found only while taking a snapshot, which a live run otherwise never does.
+        Snapshots are slow, so one is taken if the tasks wait in new places, and else only
+        occasionally.
         """
         node = effects.node
         position = effects.name, frozenset(map(task_position, COPIES.tasks_of(node).values()))
         is_due = self.is_watching and not self.watched_steps % WATCHED_STEPS_PER_INSPECTION
         if position not in self.positions or is_due:
             self.positions.add(position)
-            # Freezing finds the program's sets, whose members then get a constant hash.
+            # `freeze` finds the program's sets, and gives their members a constant hash.
             freeze(node, effects.references, ignore=type(node).ignore, lenient=True)
             note_state(effects.definition, node)
 

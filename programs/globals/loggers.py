@@ -118,7 +118,7 @@ class Loggers(Global):
 
 
 def names_reader(codes: Iterable[tuple[Any, dict[str, Any]]]) -> bool:
-    """Return whether the user's code names a logger's setting, such as `level`.
+    """Return whether the user's code uses a name that can read a logger's settings, like `level`.
 
     `codes` has pairs of a code object and its globals.
     """

@@ -142,7 +142,8 @@ class OwnGlobals(SharedState):
         With None, the globals have the import's values. Contexts may nest.
         """
         outer = self.running
-        # Swap without the profile hook, which could call `suspended` while a swap is half done.
+        # Swap with the guards' `sys.setprofile` hook off, since that hook could call `suspended`
+        # while a swap is half done.
         unguarded = call if RUNNING.effects is None else RUNNING.effects.unguarded
         unguarded(self.switch_to, program)
         try:
@@ -200,7 +201,9 @@ class OwnGlobals(SharedState):
         self.is_clock_read = self.is_clock_read or remains.loop.clock.readings.may_be_read()
 
     def store(self, program: object, changed: Store) -> None:
-        """Add versions to a program's state, sorted so that the order of discovery is ignored."""
+        """Add versions to a program's state, sorted so that their order cannot tell states
+        apart.
+        """
         if changed:
             loop = COPIES.hold(program).loop
             versions = loop.globals | changed
@@ -212,11 +215,11 @@ class OwnGlobals(SharedState):
 
     @contextmanager
     def suspended(self) -> Iterator[None]:
-        """Swap the running program out for a scan or an import, whose changes affect all programs.
+        """Swap the running program's globals out during a scan or an import.
 
-        Just before the first import, `own_changes` gives the program what its step has changed so
-        far. Any later change is therefore the import's. If nothing is imported, no comparison is
-        needed.
+        What an import changes applies to all programs, so it must be told apart from the step's
+        changes. Just before the first import, `own_changes` gives the program all changes so far.
+        Any later change is the import's. Without an import, nothing needs comparing.
         """
         program = self.running
         self.switch_to(None)
@@ -301,10 +304,10 @@ class OwnGlobals(SharedState):
 
     @override
     def update(self) -> None:
-        """Own the C objects that the scan has newly found, such as an `itertools.count`.
+        """Make each newly scanned stateful C object, such as an `itertools.count`, an owned global.
 
-        They are owned before any change, because a watch could not restore their old content. An
-        SQLite connection cannot be owned, so its watch only detects writes.
+        This happens before any change, because a watch could not restore the old content. An SQLite
+        connection cannot be owned, so its watch only detects writes.
         """
         for watch in islice(self.scan.watches, self.watches_seen, None):  # the list may grow
             if type(watch.target) is ContextVar:  # all contexts share its default
@@ -343,7 +346,9 @@ class OwnGlobals(SharedState):
 
     @override
     def warnings(self, executed: Iterable[CodeType]) -> Iterator[CodedWarning]:
-        """Warn of globals like `STARTED = time.time()`, if a program also reads its own clock."""
+        """Warn of globals like `STARTED = time.time()`, if a program reads its virtual clock
+        too.
+        """
         if self.is_clock_read:
             paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
             for path in paths:
@@ -352,7 +357,10 @@ class OwnGlobals(SharedState):
 
     @override
     def find_caches(self) -> None:
-        """Own each newly scanned `lru_cache` that may hold state: no watch sees its entries."""
+        """Give each program its own entries of each newly scanned `lru_cache` that may hold state.
+
+        This cannot wait for a change, since no watch sees a cache's entries.
+        """
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
         for cache in values:
             if type(cache) is not CachedFunction:
@@ -379,7 +387,7 @@ class OwnGlobals(SharedState):
 
     @override
     def remove(self, watch: Watch) -> None:
-        """Stop watching an object, and adjust the index at which `update` resumes."""
+        """Stop watching an object, and correct `watches_seen` for the shorter list of watches."""
         super().remove(watch)
         self.watches_seen -= 1
 

@@ -120,7 +120,10 @@ class Reach(Scan):
 
     @override
     def visit_code(self, outer: CodeType, namespace: dict[str, Any]) -> None:
-        """Visit code, taking its strings as attribute names. Note if it may read any attribute."""
+        """Visit code, and count its string constants as names of attributes that it may read.
+
+        Also record whether the code may read any attribute at all, as with `vars`.
+        """
         super().visit_code(outer, namespace)
         for code in nested_code(outer):
             for constant in code.co_consts:  # as in `getattr(node, "log", None)`
@@ -129,7 +132,7 @@ class Reach(Scan):
             self.reflects |= not {*code.co_names}.isdisjoint(REFLECTION)
 
     def is_named(self, name: str, value: object = None) -> bool:
-        """Return whether the code may read a member. With `vars`, it may read any data."""
+        """Return whether the code names this member, or can read it unnamed, as through `vars`."""
         is_data = not (name.startswith("__") or callable(value))
         return name in self.attributes or (self.reflects and is_data)
 
@@ -179,8 +182,8 @@ class PropertyGlobals:
 
         For example, the property may read the program's clock or its versions of globals.
         """
-        # A property's error is excused only during `start_up`, so no later state may reuse a result
-        # from that phase.
+        # Answer True during `start_up`, so that no later state reuses a result from that phase, in
+        # which a property's errors are excused.
         if is_program(node) and (node._loop.start_up or node._loop.clock.precision.is_observed):
             return True
         if not is_program(node) or not node._loop.globals:
@@ -209,7 +212,7 @@ class PropertyGlobals:
         by_classes: dict[frozenset[type], bool] = {}
 
         def may_read_all(nodes: list[Any]) -> bool:
-            """Return whether the property names `nodes`, perhaps in a method: `a.check(net)`."""
+            """Return whether the property may read `net.nodes`, even in a method that it calls."""
             if "nodes" in named.attributes:
                 return True
             held = [
@@ -292,7 +295,9 @@ class PropertyGlobals:
         key = len(self.shared.owned), id(function), *seen.executed
 
         def reads_of(reflects: bool, others: tuple[str, ...] = ()) -> Reads:
-            """Return a cached `Reads`, since most calls of a property run the same code."""
+            """Return the analysis of what the executed code reads, cached since that code often
+            recurs.
+            """
             if (reads := self.reads.get((key, reflects, others))) is None:
                 reads = Reads(self.shared, seen.executed, reflects, function, others)
                 self.reads[key, reflects, others] = reads
@@ -375,7 +380,10 @@ class PropertyGlobals:
                     yield function, self.shared.owned[label], given
 
     def verify(self) -> None:
-        """Refuse a property that names a changed global but takes no program: it sees no change."""
+        """Raise if a property names a global that programs change, but has no program as parameter.
+
+        Such a property would only ever see the import's value.
+        """
         for function, owned, given in self.unseen():
             if not given:
                 raise ambiguity(function, owned)
@@ -394,7 +402,7 @@ class PropertyGlobals:
 
 
 def has_globals(found: Found) -> bool:
-    """Return whether a walk has met a global, and not just the addresses of executed code."""
+    """Return whether `found` holds any global. Its other items are addresses of executed code."""
     return any(isinstance(each, Global) for each in found)
 
 

@@ -46,7 +46,8 @@ from roamcheck.programs.runtime.time.timeline import MICROSECOND, SECOND
 
 Evaluate = Callable[[], bool | str]
 MAX_PROBES = 48  # the most probes per skipped interval; enough to double a second up to a year
-# If a property's comparisons are unseen, probe an interval in this many equal parts.
+# If readings are plain floats, whose comparisons cannot be observed, probe a skipped interval in
+# this many equal parts.
 EVEN_PROBES = 16
 
 
@@ -65,11 +66,13 @@ class PropertyClocks:
         self.is_sampling = False  # True in single runs, which can afford one clock for all programs
 
     def declare(self, network: Network) -> None:
-        """Record each property's decisive answer: False for invariants, True for `sometimes`."""
+        """Record which answer settles each property: False for an invariant, True for
+        `sometimes`.
+        """
         uses = Counter(id(f) for _, (_, funcs) in declared_properties(network) for f in funcs)
         answers = {id(function): False for function in (*network.always, *network.every_step)}
         answers |= {id(function): True for function in network.sometimes}
-        # A function that serves several properties may matter in both ways.
+        # Skip a function that serves several properties, since both its answers may matter.
         self.decisive = {key: answer for key, answer in answers.items() if uses[key] == 1}
         self.has_constraint = network.constraint is not None
 
@@ -119,7 +122,8 @@ class PropertyClocks:
         if seen.place:
             self.readers.add(id(function))  # so that sampled runs never call it without clocks
             precision = seen.clocks[0].precision
-            # From now on, the attributes that a property reads do not alone determine its answer.
+            # Record that properties read clocks, so an answer can no longer be reused just because
+            # the attributes that it read are unchanged.
             precision.need(OBSERVED_CLOCKS, 1)
             if precision.needed is not needed:
                 precision.verify()
@@ -162,7 +166,9 @@ class PropertyClocks:
                     break
 
     def depends_on_lag(self, seen: ClockObservation, evaluate: Evaluate, answer: bool) -> bool:
-        """Return whether the answer changes if separate clocks all show the latest one's time."""
+        """Return whether the answer changes if each clock is set to the time of the furthest
+        clock.
+        """
         if not may_lag(seen):
             return False
         latest = max(clock.time.now for clock in seen.clocks)
@@ -178,9 +184,9 @@ class PropertyClocks:
         clocks: list[Readings],
         longest: int,
     ) -> int | None:
-        """Return a time by which advancing `clocks` changes the answer, or None if none is found.
+        """Return how far to advance `clocks` to change the answer, or None if no probe changes it.
 
-        The time is in nanoseconds, and at most `longest`.
+        The result is in nanoseconds, and at most `longest`.
         """
         waits = {longest}
         if seen.has_plain_readings:  # plain floats hide comparisons: try even and doubling waits
@@ -210,7 +216,8 @@ def may_lag(seen: ClockObservation) -> bool:
 
 
 def unexplored_waits(seen: ClockObservation) -> Iterator[tuple[list[Readings], int]]:
-    """Yield (clocks, time) for clocks that could really advance together without a new state.
+    """Yield (clocks, nanoseconds): how far these clocks could advance before the model's next
+    state.
 
     A clock may run until just before its next timer or tick, unless its loop has callbacks ready.
     Without `latency`, each clock that was read may also advance alone.

@@ -67,7 +67,7 @@ class Observation:
     def call(self, function: Callable[[Any], Any], argument: object) -> Any:
         """Return `function(argument)`, and record each Python function that runs meanwhile."""
         previous = sys.gettrace()
-        sys.settrace(self.note)  # the profile hook is taken by the guards
+        sys.settrace(self.note)  # the guards already use `sys.setprofile`
         try:
             return function(argument)
         finally:
@@ -113,7 +113,7 @@ class Reads:
         }
         own = function.__code__ if type(function) is FunctionType else None
         if own and any(own.co_name in code.co_names for code, _ in self.code.values()):
-            own = None  # it may call itself with other arguments
+            own = None  # a recursive call may pass other nodes
         self.reflects = reflects
         self.names_log_setting = names_reader(self.code.values())
         self.names: set[str] = set()
@@ -251,7 +251,7 @@ class Reads:
         return [namespace.get(name) for name in names if not name.endswith("__")]
 
     def stray(self, met: Found) -> Found:
-        """Return what is read by *stray* code: code that ran, but that no walk has `met`.
+        """Return what is read by *stray* code, which ran but is not in the `reach` results `met`.
 
         It is unknown through which program such code was called, and so whose versions it needs.
         """

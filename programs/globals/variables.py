@@ -291,9 +291,9 @@ def count_arguments(text: str) -> Any:
 
 
 def read_cycle(cycle: Any) -> tuple[Any, ...]:
-    """Read an `itertools.cycle` without advancing it.
+    """Return the state of an `itertools.cycle`, without advancing the cycle.
 
-    Return the items that it has yet to take from its source, those taken, and its position.
+    The state is the source's remaining items, the items already taken, and the position.
     """
     fields = words(cycle)
     source = object_at(fields[CYCLE_SOURCE]) if fields[CYCLE_SOURCE] else iter(())

@@ -25,7 +25,8 @@ from .replays import LiveRun
 from .schedule import Schedule
 
 MIN_STEPS = EXECUTION.least_steps  # the fewest steps in which a property can settle
-# A property counts as settled once it has been true for twice as long as it took to become so.
+# A property has settled once the phase is this many times as long as the property took to become
+# true.
 SETTLED_FACTOR = 3
 
 
@@ -114,10 +115,10 @@ class CalmPhase:
     # ---- properties ------------------------------------------------------------------------------
 
     def watch(self) -> None:
-        """Note which properties are false in the present state, and since when a response is due.
+        """Record which properties are false now, and since when each `leads_to` has been waiting.
 
-        The observer's `awaiting` has each `leads_to`, for each choice of nodes, whose trigger has
-        held with no response since.
+        `observer.awaiting` lists each `leads_to`, per choice of nodes, whose trigger has held with
+        no response since.
         """
         observer = self.run.observer
         for prop in self.properties:
@@ -177,9 +178,10 @@ def longest_calm(phase: CalmPhase) -> int:
 
 
 def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
-    """Evaluate the unsettled properties again, and let any error of type `kind` propagate.
+    """Raise any error of type `kind` that an unsettled `eventually_always` property raises now.
 
-    The phase takes any exception for "not yet true", which would hide a mistake in a property.
+    The phase otherwise treats an exception as "not yet true", which would hide a mistake in a
+    property.
     """
     for prop in phase.properties:
         if prop.kind is PropertyKind.EVENTUALLY_ALWAYS and prop.name in phase.unsettled():
@@ -200,10 +202,11 @@ def lengthen(phase: CalmPhase) -> list[str]:
     # A property that still raises ModelError this late has a mistake in it.
     refuse_results(phase, ModelError)
     phase.extend(longest_calm(phase), SETTLING.seconds)
-    # Frequent timers may have filled the phase before a slow one has had its effect.
+    # Extend the phase further: fast timers may have used up its steps before a slow timer has had
+    # its effect.
     with suppress(OutOfTime):
         while phase.unsettled(LAST_QUARTER) and not phase.is_at_bound:
-            # A node records only so many inputs, without which it cannot be restored.
+            # Stay below MAX_RECORDED_INPUTS, since a node is restored by replaying its inputs.
             room = MAX_RECORDED_INPUTS - MIN_STEPS - phase.most_inputs
             room = min(room, SETTLING.last_step - phase.length, MIN_STEPS)
             if room <= 0 or phase.length < MIN_STEPS:

@@ -30,7 +30,7 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 
 from .timers import Site, Timer
 
-HOUR = 3_600 * MICROSECONDS  # a timer that is further away is not awaited for its first round
+HOUR = 3_600 * MICROSECONDS  # a run does not wait for the first firing of a timer further away
 FURTHEST = 32 * 24 * HOUR  # the clock never jumps to a deadline later than this
 MOST_STEPS = MAX_RECORDED_INPUTS - 1_000  # in a longer run, no node could be restored
 ROUNDS = 2  # a timer has *repeated* once it has fired or been cancelled this often

@@ -34,7 +34,8 @@ from roamcheck.programs.timing import JOB, PAUSED, SPINNING
 from .executor import SamplingExecutor
 from .timers import PendingTimers
 
-# What a delay holds back as a whole: one direction of a connection, a job, or a node's clock.
+# The origin of events that are delayed together: one direction of a connection, a job, or a node's
+# clock.
 Source = tuple[object, ...]
 ENVIRONMENT: Source = ("environment",)
 
@@ -90,7 +91,8 @@ class EventLister:
         # `executor.candidates` omits timeout steps until a timer is due, so `events` adds them.
         steps = [*enumerate(executor.model.steps)]
         self.timeout_steps = [index for index, step in steps if step.action in TIMEOUTS]
-        # Only an injected delay takes the short waits, so they are never listed. Shortest first.
+        # The steps that let less than a tick pass, shortest first. Only an injected delay takes
+        # them, so they are never listed as events.
         self.short_waits = [i for i, step in steps if step.action == WAIT and i != executor.tick]
         # The step that renews the budget of concurrent moves is not listed either.
         self.renewal = executor.indices.get((RENEW, ()))
@@ -136,7 +138,7 @@ class EventLister:
         return [*self.waiting[queue]]
 
     def queued(self, source: Source) -> frozenset[int]:
-        """Return the serials of what waits in a source's own queue."""
+        """Return the serials of the items in the queue of `source`, or none if it has no queue."""
         return frozenset(self.waiting.get(source, ()))
 
     def draft(self, index: int) -> tuple[Event, Completion]:
@@ -246,5 +248,5 @@ def unchanged(event: Event, _state: State, _now: int) -> tuple[Event]:
 def rank_of_timer(name: str) -> Rank:
     if name.startswith(JOB):
         return Rank.JOB
-    # A loop that never becomes idle takes turns with its inputs.
+    # A loop that never becomes idle ranks like a message, so that it cannot starve its inputs.
     return {PAUSED: Rank.RESUME, SPINNING: Rank.MESSAGE}.get(name, Rank.TIMER)

@@ -44,7 +44,10 @@ START_RATE = 3 / 4  # the fraction of the runtime's choices that are random in a
 
 
 class CannotStart(Unrepeatable):
-    """The start script is impossible, e.g. it crashes a node midway in a start without effects."""
+    """The nodes cannot start with the given choices.
+
+    For example, the script crashes a node partway through a start that has no effect to cut.
+    """
 
 
 class UnfrozenState(ProgramState, SampledState):
@@ -64,11 +67,12 @@ class UnfrozenState(ProgramState, SampledState):
 
     @override
     def rebuild(self, handled: InputLog | None = None) -> None:
-        """Bring an object to this earlier state, by giving it the inputs that it lacks.
+        """Bring a second object of the node to this earlier state, by giving it the inputs it
+        lacks.
 
-        A property of steps needs each state once more, after the node has left that state. So a
-        second object trails the node, and needs only one input per step. The node's own object
-        stays where it is, so `handled`, which describes that object, is ignored.
+        A property that compares consecutive states needs each state again after the node has left
+        it. The second object trails the node, so it needs only one input per step. `handled`
+        describes the node's own object, which is left alone, and so is ignored.
         """
         trailing = self.objects.trailing
         live = trailing.get(self.name)
@@ -97,7 +101,9 @@ class UnfrozenObjects(KnownObjects):
 
     @override
     def state_of(self, live: LiveNode) -> SampledState:
-        """Return a new state object, since recognizing a known state costs more than many steps."""
+        """Return a new state object. Looking for an equal known state would cost more than many
+        steps.
+        """
         return UnfrozenState(self, live)
 
 
@@ -139,7 +145,11 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         raise CannotStart
 
     def order(self) -> list[str]:
-        """Choose the order in which the nodes start, if a monitor or synchronous link can tell."""
+        """Return the order in which the nodes start.
+
+        The order is a choice only if the network has a monitor or synchronous links, which could
+        observe it.
+        """
         layout = self.layout
         if not layout.observers and not layout.policy.synchronous:
             return self.names
@@ -174,9 +184,10 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def successors(self, state: State, index: int, script: Script = ()) -> Iterator[State]:
-        """Yield the outcomes of a step. A tick that changes nothing has none, so that runs can end.
+        """Yield the outcomes of a step, but none for a tick that changes nothing.
 
-        A tick lets time pass in a network with a `latency`, and could do so for ever.
+        A tick lets time pass in a network with a `latency`. Such idle ticks would keep a run from
+        ever ending.
         """
         if index == self.tick and self.is_timeless(state, index):
             return iter(())
@@ -256,7 +267,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         if self.rates is None:
             return None
         fraction = self.rng.random() / self.rates[type(options) is not range]
-        # A fraction below 1 is itself uniform, so one random number serves both decisions.
+        # Below 1, `fraction` is uniform in [0, 1), so the same number can also pick the option.
         return int(fraction * len(options)) if fraction < 1 else 0
 
 

@@ -95,9 +95,9 @@ class ProgramCompiler(LiveCompiler):
 class ProgramStepProperty(DirectStepProperty):
     @override
     def both(self, node: object, has_changed: Test, is_false: Test) -> bool:
-        """Return whether a step has changed the node and the property is false for that step.
+        """Return whether both tests hold: the step has changed the node, and the property is false.
 
-        A program has thousands of parts to compare, so its property is tested first.
+        For a program, `is_false` goes first, since `has_changed` compares thousands of parts.
         """
         if is_program(node):
             return is_false() and has_changed()

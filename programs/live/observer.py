@@ -44,7 +44,7 @@ class ProgramObserver(Observer):
         nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
         self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
         self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
-        # What shows each program's globals and clock to a property, in a proper evaluation.
+        # The object that swaps in a program's globals and clock for a proper evaluation.
         shown = executor.objects.classes.references.property_globals
         assert isinstance(shown, PropertyGlobals)
         # The addresses of the property functions that have been seen to read a global or clock.
@@ -60,10 +60,11 @@ class ProgramObserver(Observer):
 
     @override
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
-        """Return the properties that `state`, or the step to it, violates, and the goals it meets.
+        """Return the properties that `state` or the step to it violates, and the goals that it
+        meets.
 
-        A suspect that passes its proper evaluation is added to `asserting`, so that screening no
-        longer takes its result of None for a failure. `is_node_step` is unused here.
+        If a suspect passes its proper evaluation, it is added to `asserting`: the properties for
+        which screening accepts a result of None. `is_node_step` is unused here.
         """
         executor = self.executor
         before = self.state
@@ -113,7 +114,7 @@ class ProgramObserver(Observer):
         A suspect raises or gives an unusual result. Reading a clock is refused meanwhile. If any
         property tries, all are returned, since `seen.refusal` does not tell which.
         """
-        for slot in group.slots:  # this may run steps, at whose end the real clocks return
+        for slot in group.slots:  # restore first: replaying steps would undo the clock patches
             state[slot].node.restore()
         seen = self.clocks.observation(programs=())
         call = partial(self.suspects, state, group, plain)
@@ -121,7 +122,7 @@ class ProgramObserver(Observer):
         return [each.name for each in plain] if seen.refusal else suspects
 
     def dead_tasks(self, state: Any) -> Iterator[str]:
-        """Describe each program's first unretrieved error. Crashed and frozen nodes have none."""
+        """Yield a text for each running program in which a task's exception was never retrieved."""
         for name in self.executor.names:
             own = state[self.executor.layout.slot[name]]
             if own.up and is_snapshot(own.node):

@@ -76,7 +76,7 @@ class ChosenOutcomes:
         effects, result = self.table.run_twice(state.definition, state, call, script)
         results = () if result is None else (result,)
         if effects.widths:  # the call has made choices, so it has other outcomes
-            # Without `has_branched`, a trace would not look for choices to show.
+            # Set `has_branched` too, or the trace would not show the choices.
             self.has_omitted = self.table.has_branched = True
             self.chosen[state, key] = results
         else:

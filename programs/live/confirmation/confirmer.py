@@ -60,7 +60,9 @@ class Confirmer:
     def __init__(
         self, live: LiveModel, leads: Leads, shrink: Callable[[Lead], None] | None = None
     ) -> None:
-        """`leads` may be from earlier attempts. `shrink` gets each lead that needs shrinking."""
+        """Prepare to confirm `leads`, which may be from earlier attempts. `shrink` shortens a
+        lead.
+        """
         self.live = live
         self.builder = live.builder
         self.ledger = live.ledger
@@ -106,31 +108,34 @@ class Confirmer:
         ledger = self.ledger
         self.live.renew_observer()
         for leads in self.unexamined():
-            # A rebuild has reset the counts. Raise them, so that they include the lead's run.
+            # A rebuild has reset the counts of runs and steps. Restore them to at least their
+            # values when the lead was found.
             counts = Effort.of(ledger)
             ledger.run_count, ledger.steps, ledger.max_depth = max(counts, leads[0].effort)
             ledger.live_runs += ledger.run_count - counts.runs
             try:
                 self.examine(leads)
             except KeyboardInterrupt:
-                # Go on: the other leads must at least be mentioned, and may be short.
+                # Go on despite Ctrl-C: the other leads must be reported, and may confirm quickly.
                 self.leads.note_interrupt()
         return Ending(self.leads.is_interrupted, unconfirmed=self.unconfirmed)
 
     @cached_property
     def lockstep(self) -> NetworkLockstep:
-        """What matches the steps and states of live objects with those of the guarded model."""
+        """The mapping from the steps and states of live objects to those of the guarded model."""
         return make_lockstep(self.builder, self.executor, self.ledger.graph)
 
     @property
     def chosen(self) -> ChosenOutcomes:
-        """What lets the guarded model compute only the outcome of a step that the live run took."""
+        """The hook that makes the guarded model compute only the outcomes that the live run
+        took.
+        """
         # The lowering turns node objects into values of the model; its merger calls their handlers.
         assert self.builder.lowering is not None
         return ChosenOutcomes.of(self.builder.lowering.merger)
 
     def require_all_outcomes(self) -> None:
-        """Rebuild the model if `chosen` has left outcomes out, and leave none out from then on."""
+        """If any outcome of a step was skipped, rebuild the model, and compute all from then on."""
         if self.chosen.has_omitted:
             self.leads.needs_all_outcomes = True
             # The same model is wanted, only without the incomplete results that it has memoized.
@@ -195,9 +200,10 @@ class Confirmer:
         )
 
     def on_confirmed_step(self, total: int, number: int) -> None:
-        """Show progress. After Ctrl-C, give up a long confirmation once its grace is over.
+        """Show progress before step `number` of the `total` that the guarded model must take.
 
-        It is called before step `number` of the `total` that the guarded model must take.
+        After Ctrl-C, raise KeyboardInterrupt once GRACE_SECONDS have passed, unless `total` is at
+        most GRACE_STEPS.
         """
         self.ledger.show_progress(f"confirming step {number:,} of {total:,}")
         self.leads.poll_interrupt()
@@ -227,7 +233,7 @@ class Confirmer:
         fails = name in live.failures or lead.calm is not None
         if not fails and lead.layout is not ledger.model.layout:
             return None  # the lead relied on an assumption that a rebuild has dropped
-        # Any step may also raise on the way.
+        # Also look for an exception, which any step on the way may raise.
         sought = indices | (ledger.pending & {EXCEPTION})
         steps = len(live.taken)
         if loop is None:
@@ -249,7 +255,7 @@ class Confirmer:
             self.require_all_outcomes()  # a cycle's fairness depends on all outcomes
         if run.violations:
             ledger.record(run, lead.found_length, lead.deviations)
-            # `no_exception` may have two indices, and one trace answers both.
+            # `no_exception` may appear twice among the pending properties. One trace settles both.
             if name == NO_EXCEPTION:
                 ledger.pending -= indices
         elif lead.calm is not None and (end := self.false_at(run, name, length, stuck)) is not None:
@@ -320,7 +326,7 @@ class Confirmer:
         return live, deaths
 
     def fails_at_once(self, live: LiveRun, name: str) -> bool:
-        """Return whether a failure stands whatever steps follow, as an exception or invariant does.
+        """Return whether a failure counts at once, as an exception or a violated invariant does.
 
         Other failures count only if the run can take no further step.
         """
@@ -342,7 +348,9 @@ class Confirmer:
         return live, length, loop
 
     def replayed_until_stuck(self, lead: Lead) -> tuple[LiveRun, int]:
-        """Return the run of a suspicion that has no cycle, and its length when it got stuck."""
+        """Replay a suspicion that has no cycle. Return its run, and the step at which progress
+        ended.
+        """
         assert lead.calm is not None
         live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
         steps = max(lead.calm.steps, CYCLE_STEPS)
@@ -377,7 +385,8 @@ class Confirmer:
         The run is followed again with every node compared, to add the first difference to `reason`.
         The text goes into the ledger's `disagreements`, and the property is no longer sought.
         """
-        # An omitted outcome may be the whole cause. If there is any, try again with all.
+        # The replay may have failed only because outcomes were skipped. If any were, retry with
+        # all.
         self.require_all_outcomes()
         ledger = self.ledger
         try:

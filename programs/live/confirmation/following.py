@@ -55,7 +55,9 @@ class StepFollower:
         on_step: Callable[[int], None] = lambda _: None,
         chosen: ChosenOutcomes | None = None,
     ) -> None:
-        """`property_indices` numbers the properties to evaluate on the way; it may be empty."""
+        """Prepare to follow runs, evaluating the properties with these indices (if any) on the
+        way.
+        """
         self.lockstep = lockstep
         self.graph = graph
         self.property_indices = property_indices
@@ -88,7 +90,8 @@ class StepFollower:
                     return run
                 if not outcomes:
                     step = lockstep.executor.model.steps[index]
-                    if step.needs_effect:  # such as a tick; only the graph sees that it has none
+                    # The graph omits such a step, e.g. a tick, if it has no effect.
+                    if step.needs_effect:
                         position = Position(state, position.row)
                         continue
                     raise Diverges(f"step {number}, {step}, is not enabled in the guarded model")
@@ -96,7 +99,7 @@ class StepFollower:
                 is_checked = not NUMBERED_STEPS < number < checked_from
                 run.take(outcomes[position.row], self.graph.node(position.row), is_checked)
         except Disagrees as disagrees:
-            # The matching outcome may be one that an exception has hidden, so this shows nothing.
+            # An exception may have hidden the matching outcome, so the mismatch proves nothing.
             if self.has_raised:
                 return run
             subject, mine, searched = disagrees.args[0]
@@ -134,9 +137,9 @@ class StepFollower:
     def outcomes(self, run: SampledRun, index: int) -> dict[Row, int] | None:
         """Return the rows to which the executor's step `index` can lead from the end of `run`.
 
-        Each row maps to the first step of the graph that reaches it. There are none if the action
-        is disabled. An exception is passed to `run`, and hides the later outcomes; the result is
-        None if there was no earlier one.
+        Each row maps to the first step of the graph that reaches it. A disabled action gives no
+        rows. If an outcome raises, `run` records the exception, and only the earlier outcomes are
+        returned, or None if there are none.
         """
         outcomes: dict[Row, int] = {}
         try:

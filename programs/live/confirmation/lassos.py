@@ -35,7 +35,7 @@ def extend_to_cycle(phase: CalmPhase) -> int | None:
     while phase.length < SETTLING.least_steps and not phase.is_over:
         now = schedule.now
         phase.extend(phase.length + 1)
-        if schedule.now == now:  # one state for each moment is enough
+        if schedule.now == now:  # compare states only just after time has passed
             continue
         earlier_uses = clock_uses
         clock_uses = fingerprints.clock_uses()

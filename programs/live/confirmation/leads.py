@@ -42,10 +42,10 @@ class Lead:
     origin: Origin
     turns: Sequence[Turn]
     steps: Sequence[Step]  # the model's steps, which `turns` refer to by index
-    layout: object  # of the model in which it was found
+    layout: object  # the layout of the model in which the failure was found
     sampled_length: int  # the run's steps before its final, fault-free phase
     found_length: int  # before shrinking
-    effort: Effort  # when it was found
+    effort: Effort  # what the search had spent when it found the failure
     calm: Calm | None = None  # for a liveness failure, the fault-free phase after the turns
     deviations: tuple[Deviation, ...] | None = None  # None for a random run
     needs_shrinking: bool = False

@@ -60,7 +60,8 @@ class StuckTasks:
     def point(self) -> int:
         """Return the length of the run when it got stuck.
 
-        A task that has woken in the latter half of the phase is taken to go on for ever.
+        That is when a task last waited in a new place, or began a wait that never ends, whichever
+        is later. A task that woke in the latter half of the phase is assumed to keep waking.
         """
         middle = (self.start + len(self.run.taken)) // 2
         stuck = (wait.since for wait in self.waits.values() if wait.since <= middle)

@@ -180,7 +180,10 @@ class Alternatives:
                     self.offer(varied._replace(kinds=kinds), cost=USUAL)
 
     def overlap(self, move: Take, choice: Choice, before: Sequence[Event]) -> None:
-        """Offer to pause a busy event loop: with each input that could then arrive, and alone."""
+        """Offer to pause a busy event loop in this step, so that an input can arrive meanwhile.
+
+        One plan is offered for each possible input, and one for the pause alone.
+        """
         if not self.has_room:
             return
         assert choice.call is not None
@@ -192,7 +195,9 @@ class Alternatives:
         self.offer(pause, cost=UNLIKELY)
 
     def inputs(self, node: str, before: Sequence[Event]) -> Iterator[tuple[EventKey, int]]:
-        """Yield the inputs that a node had before its step or has now, and the wait for each."""
+        """Yield (event key, time until due) for a node's inputs, pending before its step or ready
+        now.
+        """
         after = [event for event in self.schedule.events if not event.wait]
         for event in (*before, *after):
             is_input = event.node == node and event.rank in INPUTS

@@ -42,7 +42,7 @@ class Change(NamedTuple):
 
 
 class Agenda:
-    """Records at which times a run proposes further deviations, and makes appointments for gaps."""
+    """Records when a run tries deviations, and makes appointments for changes at other times."""
 
     def __init__(self, plan: Plan, schedule: Schedule) -> None:
         self.plan = plan
@@ -99,9 +99,10 @@ class Agenda:
         return any(change.first <= time <= change.last for time, _ in self.skipped)
 
     def timer_changes(self, routine: Routine) -> Iterator[Change]:
-        """Yield a `Change` for the first rounds of each slow timer.
+        """Yield a `Change` for each of the first firings of each slow timer.
 
-        It begins at the last message shortly before the timer, which a delay could make miss it.
+        The interval begins at the last message shortly before the firing, since a delay could make
+        that message arrive after the timer.
         """
         traffic = [time for time, rank in self.skipped if rank in TRAFFIC]
         pending = [t for t in self.schedule.timers if is_slow(t) and not routine.has_seen(t)]
@@ -166,11 +167,14 @@ def loop_of(timer: Timer) -> object:
 
 
 def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
-    """Yield the limits that a value is still nearing at the end, and no clock jump can reach."""
+    """Yield the limits that a value is still nearing when the run ends, if no jump can reach
+    them.
+    """
     visited = {place for each in plan.appointments for place in each.places}
     for limit, each in routine.approaches.by_limit.items():
         if each.lows >= TREND and each.goes_on(now) and each.rounds_left > 1:
-            # A count of seconds looks like a clock, until a jump fails to advance it.
+            # A counter of seconds rises like a clock reading. If an appointment has already aimed
+            # at this limit without reaching it, jumps do not advance the value.
             is_left_behind = limit.place in visited and not plan.cost
             has_no_jump = plan.cost and not plan.appointments and each.may_be_count
             if not each.may_be_time or is_left_behind or has_no_jump:

@@ -87,7 +87,9 @@ class Approach:
 
     @property
     def may_be_time(self) -> bool:
-        """Whether the margin shrinks as fast as a clock advances, in one of the usual units."""
+        """Whether the value may be a clock reading: its margin shrinks at a clock's rate, in a
+        usual unit.
+        """
         rate = self.stride * MICROSECONDS / self.period
         return self.reads_clock and any(isclose(rate, u, rel_tol=CLOCK_TOLERANCE) for u in UNITS)
 
@@ -119,7 +121,11 @@ class Approaches:
                 yield each
 
     def is_awaiting(self, now: int) -> bool:
-        """Return whether a count may reach its limit, with steps to spare for what follows."""
+        """Return whether the run should wait for a count that may reach its limit in the steps
+        left.
+
+        Some steps are reserved for what happens after the limit.
+        """
         spare = EXECUTION.last_step - QUIET.steps - self.stretch.steps
         return any(
             each.lows <= TREND or self.stretch.steps_until(each.due, now) <= spare

@@ -115,8 +115,8 @@ class CycleFinder:
     def with_fork(self, plan: Plan) -> Plan:
         """Return the plan with `fork` set to the state in which it leaves the natural run.
 
-        The plan is unchanged if that state is unknown, or if its moves make sense only at their
-        point.
+        The plan is unchanged if that state is unknown, or if its moves cannot be compared between
+        rounds, as when they name a request by its number.
         """
         number = plan.moves[0].point.number
         keys = [move.key for move in plan.moves if isinstance(move, Take) and move.key]
@@ -163,7 +163,7 @@ def cycle_between(first: IdleState, second: IdleState) -> Cycle | None:
 
 
 def in_round(move: Move, start: int) -> Hashable:
-    """Return what a move has in common with its echoes, in a round that begins at point `start`."""
+    """Return a key that is equal for the same move in any round. This round begins at `start`."""
     if isinstance(move, Take) and move.key is not None:
         move = move._replace(key=move.key._replace(request=None))
     return type(move).__name__, move.point.number - start, move[1:]

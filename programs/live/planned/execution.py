@@ -149,7 +149,7 @@ class Execution:
         while end is None:
             self.on_step(len(self.run.taken))
             self.watch.is_retracing = self.point.number < self.first_new_point
-            if self.moves or self.holds or self.alternatives.room:  # so a plan may lead here
+            if self.moves or self.holds or self.alternatives.room:  # a later run may retrace this
                 self.watch.new_histories.append(self.point.history)
             if (
                 self.margins is not None
@@ -176,7 +176,8 @@ class Execution:
             end = self.run_to_end()
         finally:
             MARGINS.set(None)
-        # The run that proposed this plan reached these moves, so this run has failed to repeat it.
+        # Moves are left over, although the run that proposed this plan reached their points. So
+        # this run has diverged from that one.
         if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
             return End.LOST
         if end in PASSING:  # after any other end, the programs may be beyond the last state
@@ -207,7 +208,9 @@ class Execution:
                 self.reactions.note(event)
 
     def mishap(self) -> End | None:
-        """Return the `End` if the latest step has failed, raised or left the model's bounds."""
+        """Return why the run must end if its latest step failed, raised or left the model's
+        bounds.
+        """
         run = self.run
         run.failures = [name for name in run.failures if name not in self.ignored]
         if run.failures:
@@ -228,7 +231,8 @@ class Execution:
 
     @property
     def marks(self) -> Trail | None:
-        """The states to add to `KnownStates`, or None if the run failed or left a doubt.
+        """The states in which later runs may stop, or None if this run failed or left a property in
+        doubt.
 
         A failure or doubt after the run's end, when the clock jumps ahead, counts too.
         """
@@ -296,7 +300,8 @@ class Execution:
 
         Return None if another delay is in progress, or if the state cannot be compared.
         """
-        # A long run with no known endless timer will probably find such a timer and be repeated.
+        # Also return None for a long run that knows of no endless timer yet. That run will probably
+        # find one, and then be repeated.
         is_provisional = not self.plan.habits.endless and self.routine.whole.steps > QUIET.steps
         return None if self.holds or is_provisional else self.repeats.states.read()
 
@@ -375,15 +380,18 @@ class Execution:
         return True
 
     def repeats_shorter_outage(self) -> bool:
-        """Return whether the last deviation is a crash or partition that began at this instant.
+        """Return whether the run with a shorter crash or partition has already taken this step.
 
-        It counts only with a length above 0, since the run with length 0 has taken these steps too.
+        That is so if the last deviation is such an outage, has a length above 0, and began at this
+        instant: until time passes, the run equals the run with length 0.
         """
         outages = (hold for hold in self.holds if hold.source == ENVIRONMENT and self.is_last(hold))
         return any(hold.began == self.schedule.now < hold.end for hold in outages)
 
     def is_last(self, hold: Hold) -> bool:
-        """Return whether a hold is the last deviation, whose length may still change."""
+        """Return whether a hold is the plan's last deviation. Only that one's length may still
+        change.
+        """
         last = self.plan.last if hold.source == ENVIRONMENT else self.plan.moves[-1]
         return not self.moves and hold.move.point == last.point
 
@@ -531,9 +539,10 @@ class Execution:
                 self.alternatives.offer(move, cost=FREE)
 
     def keep(self, appointment: Appointment) -> End | None:
-        """Run until the time of `appointment`, skipping idle rounds if `may_jump`.
+        """Run until the time of `appointment`. With `may_jump`, the clock may skip idle rounds of
+        loops.
 
-        The whole way counts as one point, so later moves keep their numbers with or without jumps.
+        All steps on the way count as one point, so that skipping does not renumber later moves.
         """
         schedule = self.schedule
         point = self.point
@@ -559,7 +568,8 @@ class Execution:
                 self.refused.add(event.key)
             self.renew_moves()
         self.point = point._replace(history=checksum(point.history, appointment.first))
-        # Event keys contain serials, so these must not depend on the jumps either.
+        # Events are named by serial numbers. Restart these at a fixed value, so that the names do
+        # not depend on skipped rounds either.
         schedule.lister.counter = count(SERIALS_PER_POINT * (point.number + 1))
         self.appointment = appointment
         self.agenda.has_come_far = len(self.run.taken) - start > QUIET.steps

@@ -138,8 +138,8 @@ class Fingerprints:
             if frozen.unreadable:
                 return None
             shape = shape_of(frozen.form)
-            # Local definitions that share a name are numbered, and other processes may differ
-            # there.
+            # Local definitions that share a name are told apart by numbers, which may differ in
+            # another process.
             if not self.references.local_names.isdisjoint(shape.numbered_names):
                 return None
             drift = drifts.get(name, 0)
@@ -199,7 +199,9 @@ class Shape:
         self.numbered_names: set[str] = set()
 
     def timeless(self) -> list[bytes | None]:
-        """Return the bits of the readings, with None for each deadline, which `waits_of` covers."""
+        """Return each reading's bytes, but None for a deadline, which `waits_of` gives relative to
+        now.
+        """
         return [None if each.is_deadline else each.bits for each in self.readings]
 
     def blanked(self, terms: Sequence[Term]) -> tuple[Term, ...]:

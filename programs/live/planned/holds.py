@@ -21,8 +21,9 @@ from roamcheck.programs.live.timers import Site
 from .plans import DELAY_LIMITS, LONGEST_DELAY, Delay, Habits, Take
 
 GROWTH = 4  # the factor by which a delay grows once it only spans more rounds of the same timers
-# Any round of a retry loop may differ, so a delay is tried to each of its first MANY_ROUNDS rounds.
-# A heartbeat gets only this many rounds, as many as a failure detector may count.
+# Each round of a retry loop may behave differently, so delays are tried that end in each of its
+# first MANY_ROUNDS rounds. A heartbeat gets only this many rounds, as many as a failure detector
+# may count.
 BEAT_ROUNDS = 4
 NO_TIMER: tuple[str, Site] = ("", ())  # the key for a deadline set by `tick` or `latency`
 
@@ -37,7 +38,8 @@ class Hold:
     queued: frozenset[int] = frozenset()  # the serials of what the source had when this began
     has_been_passed: bool = False  # whether any step other than a wait was taken meanwhile
     rounds: Counter[tuple[str, Site]] = field(default_factory=Counter)  # by node and site
-    # Timers that have had enough rounds. A delay now grows by GROWTH instead of round by round.
+    # The timers that have fired often enough during this delay. Longer delays no longer stop at
+    # each of their firings, but grow by the factor GROWTH.
     outlasted: set[tuple[str, Site]] = field(default_factory=set)
 
     @classmethod
@@ -59,7 +61,10 @@ class Hold:
         return event.source == self.source and self.serial in (None, event.serial)
 
     def held(self, schedule: Schedule) -> Hashable:
-        """Return a comparable summary of what is held. With the state, it decides how holds end."""
+        """Return a summary of which events this delay holds back, for comparing two runs.
+
+        Together with the state, the summary decides how the delay can end.
+        """
         events = [event for event in schedule.events if self.covers(event)]
         ranks = [rank for rank, event in enumerate(schedule.events) if event in events]
         newer = [
@@ -77,7 +82,8 @@ class Hold:
             is_beat = site in habits.beats and schedule.now > habits.last_news
             if self.rounds[node, site] >= (BEAT_ROUNDS if is_beat else MANY_ROUNDS):
                 self.outlasted.add((node, site))
-        # Each message brings new `latency` deadlines, so skip ahead. Keep each of the user's ticks.
+        # With `latency`, each message brings new deadlines, too many to try each as the delay's
+        # end. So let the delay grow by GROWTH. Without it, each of the user's ticks is tried.
         if not due and schedule.executor.layout.net.latency is not None:
             self.outlasted.add(NO_TIMER)
 

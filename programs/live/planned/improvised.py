@@ -28,7 +28,7 @@ from .alternatives import is_detail, kind_of
 from .execution import Execution
 from .plans import START, Delay, End, Habits, Plan, Take
 
-STEPS_PER_NODE = 250  # in a large network, the start alone would reach the usual bound
+STEPS_PER_NODE = 250  # the step limit grows per node, or starting up could exhaust it
 
 
 class Cue(NamedTuple):
@@ -154,7 +154,7 @@ class ImprovisedExecution(Execution):
         if self.make(move, natural) is not None and not self.mishap():
             self.log.truncate(logged)
         elif isinstance(move, Take) and move.length and len(self.holds) <= holds:
-            # Only a fault that ends by itself has a length.
+            # This fault has no scheduled end, so log it without a duration.
             self.log.entries[logged] = self.log.entries[logged]._replace(seconds=0.0)
 
     @override

@@ -90,7 +90,9 @@ class Visit(NamedTuple):
     awaits_reading: bool
 
     def age(self, end: End) -> Age:
-        """Return the age that causes this kind of end: `whole` for STEP_BOUND, else `quiet`."""
+        """Return the age that counts towards `end`: `whole` for the step limit, otherwise
+        `quiet`.
+        """
         return self.whole if end is End.STEP_BOUND else self.quiet
 
     def can_skip(self, leg: Leg) -> bool:
@@ -130,7 +132,9 @@ class Trail(NamedTuple):
 
 
 class Join(NamedTuple):
-    """Where and how an execution ends because its future is known, and what that relies on."""
+    """The step at which a run stops in a known state, how it would end, and the assumptions
+    made.
+    """
 
     steps: int
     end: End
@@ -182,7 +186,8 @@ class KnownStates:
             return
         fingerprint = visit.fingerprint
         age = visit.age(future.end)
-        # Ignore the time only for a whole future. Otherwise a slow timer might yet read a clock.
+        # Use the fingerprint without the time only if the future is known to its very end.
+        # Otherwise a slow timer might still fire and read a clock.
         if fingerprint.timeless is not None and future.is_whole and not future.leg.uses_time:
             key, mark = fingerprint.timeless, Mark(future, age, exact=None)
         else:

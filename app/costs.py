@@ -130,7 +130,9 @@ def compare_costs(question: Costs, system: HuntSystem, progress: Listener) -> Co
 
 
 def batches(pairing: Pairing, question: Costs, progress: Listener) -> Iterator[list[Pair]]:
-    """Yield pairs of runs in batches, each checked for impure handlers before it is yielded."""
+    """Yield pairs of runs in batches. Each batch is first checked for forbidden side effects of
+    handlers.
+    """
     seconds = question.seconds
     limit = question.examples or (DEFAULT_RUNS if seconds is None else None)
     began = monotonic()

@@ -174,7 +174,7 @@ class ManualClock(ClockSource):
             self.nanoseconds[name] += passed + passed // GAIN
 
     def reboot(self) -> None:
-        self.nanoseconds.update(monotonic=SECOND, perf_counter=SECOND)  # a time of 0 is falsy
+        self.nanoseconds.update(monotonic=SECOND, perf_counter=SECOND)  # not 0, which is falsy
 
     def answer(self, name: str, real: Callable[[], float], is_used: bool) -> float:
         reading = self.nanoseconds[name.removesuffix("_ns")]

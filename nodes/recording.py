@@ -1,12 +1,12 @@
 """Measure the coverage of a search: the user's lines that ran, and the messages that met a fault.
 
-A `Recorder` is active only while a step of the search calls a node's handler. Properties,
-constructors and reruns outside the search are not recorded. Caching of handler results hides
-nothing: the first call on each input is recorded, and the recorder is kept if the model is rebuilt.
+A `Recorder` is active only while the search calls a node's handler. Properties, constructors and
+reruns outside the search are not recorded. Handler results are cached, but no line is missed: the
+first call on each input is recorded, and the recorder survives a rebuild of the model.
 
-A line is watched only until it has run once. From Python 3.12, `sys.monitoring` then stops
-reporting it. Python 3.11 has only `sys.settrace`, which slows down all code. There, `traced` wraps
-just the call of the user's handler, and does nothing once every line has run.
+For speed, a line is watched only until it has run once. From Python 3.12, `sys.monitoring` does
+that. Python 3.11 has only `sys.settrace`, which slows down all code. So `traced` enables it just
+for the handler's call, and only while some line has yet to run.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ RECEIVER_DOWN = "receiver down"
 LOST = "lost"
 DUPLICATED = "duplicated"
 DIAL_DROPPED = "dial dropped"
-# A partition is caused by a move that the model declares, or by its budget of faults. The state
-# holds the causes as bits for each direction of a link, because they heal separately.
+# The causes of a network partition: a declared move, or the model's budget of faults. They heal
+# separately, so each direction of a link stores a bit for each.
 BY_MOVE, BY_BUDGET = 1, 2
 
 
@@ -77,7 +77,7 @@ class LineWatch:
 
         def trace(frame: FrameType, event: str, _: object) -> TraceFunction | None:
             if event == "return":
-                frame.f_trace = None  # a suspended generator may become part of a state
+                frame.f_trace = None  # keep the tracer out of a generator that is saved in a state
                 return None
             line = frame.f_lineno or 0
             if line in groups and event == "line":
@@ -90,7 +90,9 @@ class LineWatch:
         self.trace: TraceFunction = trace
 
     def last_useful_line(self) -> float:
-        """Return the line beyond which a call cannot reach any line that has yet to run."""
+        """Return the line after which tracing a call can stop: the last unexecuted one, or `inf` if
+        the function loops.
+        """
         return inf if self.has_loop else max(self.groups, default=0)
 
     def hit(self, line: int) -> None:

@@ -1,8 +1,9 @@
 """Define the hooks through which the checker supports nodes that are not plain state machines.
 
 A *plain* node is an object with event handlers, and with attributes that can be copied. Other nodes
-need extra machinery: a `Program` runs asyncio code on an event loop. Their class sets `__runtime__`
-to a `Runtime`, which the checker consults. That name cannot clash with a user's attributes.
+need more support: a `Program`, for example, runs asyncio code on an event loop. The class of such a
+node sets `__runtime__` to a `Runtime`, whose hooks the checker calls. The underscores avoid a clash
+with the user's attributes.
 """
 
 from __future__ import annotations
@@ -56,13 +57,13 @@ class Runtime:
     # Replacements for library functions, by name. Unlike `Node.stubs`, the runtime itself needs
     # them.
     stubs: Mapping[str, Callable[..., Any]] = field(default_factory=dict)
-    served: Collection[str] = ()  # further clock, random and file functions that it simulates
+    served: Collection[str] = ()  # more clock, random and file functions to simulate
     sealed: Collection[str] = ()  # packages whose globals are only caches, in every network
     # In a model without time, these timers fire only when no message is in flight.
     patient_timers: Collection[str] = ()
     # Needed if a crash can interrupt a handler at points other than its sends.
     run_cut: CutRunner | None = None
-    reports_disconnects: bool = False  # even to a node without `link_down`, as a socket does
+    reports_disconnects: bool = False  # True: a node hears of them even without `link_down`
     supports_counters: bool = True  # whether a check can renumber a `counter` in such a node
     # Whether a handler is rerun for each iteration order of the sets that it builds.
     reruns_handlers: bool = True
@@ -71,18 +72,20 @@ class Runtime:
     isolates_globals: bool = False  # whether each node has its own module globals
 
     def why_not_handlers_alone(self) -> str | None:
-        """Return why a run of the network needs more than calls of its nodes' handlers, or None."""
+        """Return why the network cannot be run just by calling handlers, or None if it can."""
         return None
 
     def with_open_set_orders(self, library_code: list[Any]) -> list[Any]:
-        """Return the part of `library_code` that the warning about set order must cover.
+        """Return the items of `library_code` that may need a warning about untried set orders.
 
         A runtime omits code if its verdicts already say that only one set order was tried there.
         """
         return library_code
 
     def own_timer_ticks(self, name: str) -> int | None:
-        """Return the most ticks that the runtime's timer `name` takes. None for a user's timer."""
+        """Return the most clock ticks before the internal timer `name` fires. None for a user's
+        timer.
+        """
         return None
 
     def uncollected(self) -> AbstractContextManager[None]:
@@ -114,7 +117,9 @@ class Runtime:
         return shared
 
     def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
-        """Return the names of the nodes whose handlers a verdict may describe as atomic steps."""
+        """Return the nodes for which a verdict may state that each handler call is one atomic
+        step.
+        """
         return {*kinds}
 
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
@@ -133,11 +138,13 @@ class Runtime:
         return max_memory
 
     def widened(self, learned: Learned) -> Learned:
-        """Return the model's facts `learned`, permitting coarser clock ticks if that is sound."""
+        """Return the model's settings `learned`, changed to allow coarser clock ticks if that is
+        sound.
+        """
         return learned | Learned(may_widen=True)
 
     def as_stored(self, learned: Learned) -> Learned:
-        """Return the facts `learned` from a trace's header, plus old defaults for missing facts."""
+        """Return a stored trace's settings `learned`, with old defaults for any that it lacks."""
         return learned
 
     def as_released(self, version: str | None, learned: Learned) -> Learned:
@@ -149,10 +156,11 @@ PLAIN_RUNTIME = Runtime()
 
 
 class Hooks:
-    """The base class for further hooks of a `Runtime`, whose types belong to a higher package.
+    """The base class for `Runtime` hooks that need types from a package which this one cannot
+    import.
 
-    Each such package defines one subclass, with the defaults for plain nodes. A runtime inherits
-    from that subclass and marks its methods with `@override`, so that mypy notices a renamed hook.
+    That package defines one subclass, with the defaults for plain nodes. A runtime inherits from
+    the subclass and marks its methods with `@override`, so that mypy notices a renamed hook.
     """
 
     @classmethod
@@ -167,5 +175,5 @@ def runtime_of(kind: object) -> Runtime:
 
 
 def shared_runtime(runtimes: Iterable[Runtime]) -> Runtime:
-    """Return the first runtime that is not the plain one, since it can serve plain nodes too."""
+    """Return the first runtime that is not plain, if any, since it can run plain nodes too."""
     return next((each for each in runtimes if each is not PLAIN_RUNTIME), PLAIN_RUNTIME)

@@ -12,8 +12,8 @@ from typing import Any, Final, NamedTuple
 from .support.records import record
 from .values.identity import encode_tuple, encoders, identity
 
-# IN_RANGE is a string, so it is accepted wherever a node's name is. No link leads to that name, so
-# code needs to test for it only after a send has found no link.
+# IN_RANGE is a string, so it is accepted wherever a node's name is. No node has a link to that
+# name, so code need test for it only when a link lookup fails.
 IN_RANGE: Final = "<IN_RANGE>"
 """The receiver of a broadcast: every other node that has `receive` and a link to the sender now."""
 
@@ -49,7 +49,7 @@ class Open:
 
     @property
     def is_idempotent(self) -> bool:
-        """Whether this request may be dropped while enough equal requests are pending."""
+        """Whether a repeat of this request adds nothing, once enough equal requests are pending."""
         return True
 
 
@@ -131,7 +131,7 @@ def as_pair(send: Any) -> Any:
 
 
 def connection_error(connection: object, peer: str) -> str | None:
-    """Return why a value cannot be the `connection` of a send or a close, if it cannot."""
+    """Return an error message if `connection` is invalid for a send or a close, else None."""
     if connection is not None and peer == IN_RANGE:
         return "a connection leads to one peer; name it instead of IN_RANGE"
     if connection is None or (type(connection) is int and connection >= 0):
@@ -140,7 +140,7 @@ def connection_error(connection: object, peer: str) -> str | None:
 
 
 class SendOrder(NamedTuple):
-    """What the network can observe of the order in which one node sends."""
+    """Sorts one node's sends, keeping only the order that the network can observe."""
 
     is_fifo: bool = True
     observed: Collection[str] = ()  # sends to these nodes take effect one by one within the step

@@ -49,5 +49,5 @@ class Handlers:
     def arrived(self, sender: Any, to: str, message: Any, /) -> Any:
         """A monitor observes a delivery."""
 
-    sent: Any  # as a method, it would flag the many nodes that have data of this name
+    sent: Any  # not a method, or nodes with an attribute `sent` would get type errors
     """A monitor observes each send with `sent(self, sender, to, message)`."""

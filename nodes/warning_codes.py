@@ -147,8 +147,8 @@ class CodedWarning(str):
     """
 
     code: Code
-    # A warning about several subjects has None here, so that accepting one subject cannot hide the
-    # others.
+    # A warning about several subjects has None here, so that `--accept CODE:SUBJECT` cannot hide
+    # the others.
     subject: str | None
 
     def __new__(cls, code: Code, text: str, subject: str | None = None) -> Self:

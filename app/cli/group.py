@@ -126,7 +126,7 @@ def main() -> None:
         collect_rarely()
         # Shorten the busy wait of NumPy's threads (one per core), normally 2**26 cycles or more.
         os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
-    elif sys.argv[1:2] == ["hunt"]:  # `hunt` makes garbage, so skip only the collection at exit
+    elif sys.argv[1:2] == ["hunt"]:  # `hunt` needs garbage collection, except at exit
         atexit.register(gc.freeze)
     stdout = CheckedStream(sys.stdout)
     sys.stdout = cast(TextIO, stdout)
@@ -138,7 +138,8 @@ def main() -> None:
         arguments = expand_wildcards(arguments)
     try:
         try:
-            # Calling commands() would turn a closed pipe into exit code 1, which means "violated".
+            # Invoke the group by hand. In `commands()`, click turns a closed pipe into exit code 1,
+            # which here means "violated".
             with own_logging(), commands.make_context("roamcheck", arguments) as context:
                 commands.invoke(context)
         finally:

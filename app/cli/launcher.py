@@ -1,8 +1,8 @@
 """The entry point of `roamcheck`, which restarts Python with a fixed hash seed.
 
-The seed makes the order of sets reproducible, which a model needs if it runs asyncio programs. Only
-importing the model shows whether it does, and a restart after that would repeat the import's side
-effects. So the restart comes first, before any slow import.
+The seed makes the order of sets reproducible, which models with asyncio programs need. Whether a
+model has any is known only after importing it, and restarting then would repeat the import's side
+effects. So the restart comes first, for every model, before any slow import.
 """
 
 import os

@@ -269,7 +269,7 @@ class Reporter:
             paths = save_traces(result, self.folder, name_world)
             runs = self.record_unconfirmed(result)
         except FileError as error:
-            self.unconfirmed.clear()  # keep the files of unconfirmed runs; there may be no others
+            self.unconfirmed.clear()  # so their files stay; they may be the only traces
             from .options.common import refuse
 
             self.codes.append(refuse(error))
@@ -365,7 +365,7 @@ class Reporter:
     def stale_trace_notes(self, result: Result) -> Iterator[str]:
         """Yield a note for each old trace file of a property that now holds. The files are kept."""
         stem = result.system.trace_files.stem
-        # Traces are not saved in this case, so there is no file to look for.
+        # If traces are not saved, there is no file to look for.
         if self.folder is None or stem is None:
             return
         for name, prop in result.properties.items():

@@ -29,13 +29,15 @@ def restart_under(seed: str) -> None:
         return
     environment = dict(os.environ)
     options = sys.orig_argv[1 : -len(sys.argv)]  # the options of Python itself, such as -u
-    # With -E or -I, as under pipx, Python ignores PYTHON* variables. Make it read only the seed.
+    # With -E or -I, as under pipx, Python would ignore PYTHONHASHSEED. Drop those options, and
+    # remove the other PYTHON* variables instead.
     if sys.flags.ignore_environment:
         environment = {k: v for k, v in environment.items() if not k.startswith("PYTHON")}
         options = [heeding for each in options if (heeding := heeding_environment(each)) != "-"]
     environment[VARIABLE] = seed
     arguments = [*options, *sys.orig_argv[-len(sys.argv) :]]
-    # Avoid an endless loop: if the variable is already set, an option such as -R overrides it.
+    # Restart only if something changes. An option such as -R overrides the seed, and would cause
+    # endless restarts.
     if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
         with suppress(OSError):
             if os.name == "nt":

@@ -1,13 +1,15 @@
 """Compute a hash of a node's state that is the same in every version of Python.
 
-Stored traces use it, so that they can be replayed under another version. A state is kept as a
-*form*, a nested tuple whose parts are called *terms* (see `forms.py`). A form includes details of
-the interpreter, such as a generator's bytecode offset or the private attributes of a `Queue`.
+Stored traces use this hash, so that they can be replayed under another version.
 
-This hash keeps only what is known to be stable: the user's objects, scalars, containers and a
-generator's variables. It also ignores sharing and the order of dicts, because the form's record
-numbers and sort keys depend on the unstable parts. Different states may therefore have the same
-hash, so a search must never use it.
+A state is saved as a *form*: nested tuples, whose parts are called *terms* (see `forms.py`). A form
+includes details of the interpreter, such as a generator's bytecode offset or the private attributes
+of a `Queue`. The hash keeps only what is known to be stable: the user's objects, scalars,
+containers and a generator's variables.
+
+It also ignores which objects are shared, and the order of dicts, because a form numbers and sorts
+objects with the help of the unstable parts. Different states may therefore have the same hash, so a
+search must never use it.
 """
 
 from __future__ import annotations
@@ -53,7 +55,8 @@ MAX_DEPTH = 12  # deeper parts are left out, which also ends cycles
 MAX_ENTRIES = 1 << 14
 FEW_ENTRIES = 8
 entry_digest = lru_cache(MAX_ENTRIES)(digest)
-# The built-in content of these types is read alike in every version, as is that of containers.
+# The hash includes the values of these types, as of containers: they are the same in every Python
+# version.
 STABLE_CONTENT = frozenset(
     {
         *(*SCALARS, bytearray, Decimal, Fraction, date, datetime, time, timedelta),
@@ -67,11 +70,11 @@ WITHOUT_ATTRIBUTES = frozenset(
         *(tuple, list, deque, set, frozenset, dict, defaultdict, OrderedDict, Counter),
     }
 )
-# Matches the suffix, such as "#2", that tells definitions of one name apart. It is dropped, because
-# the numbering follows code objects, and from Python 3.12 comprehensions have none.
+# Matches the suffix, such as "#2", that tells definitions of one name apart. The hash omits it: the
+# numbers count code objects, and from Python 3.12 comprehensions have none.
 NUMBER = re.compile(r"#\w+")
-# The names in stored traces for a program's event loop, its settings, and the number of overlapping
-# inputs that it may still get.
+# The names that stored traces use for three fields of an asyncio node: its event loop, its
+# settings, and how many more overlapping inputs it may get.
 PROGRAM_FIELDS = ("_loop", "_settings", "_overlaps")
 
 
@@ -150,8 +153,8 @@ class Summarizer:
         layout = self.references.describe(type(value))[0]
         if layout.is_program or not layout.is_frozen:
             return self.label(name)
-        # Summarize an immutable constant by value, since the search merges a state that holds the
-        # constant with a state that holds a copy.
+        # Hash an immutable constant by value, not by name: the search treats it and a copy as the
+        # same state.
         form = freeze(value, self.references, unordered=True, lenient=True).form
         if form[0] == (REFERENCE, name):
             return self.label(name)
@@ -182,12 +185,12 @@ class Summarizer:
 
 @lru_cache(MAX_ENTRIES)
 def flat_digest(term: Term) -> str:
-    """Return the digest of a tuple of atoms, or "" for any other tagged term."""
+    """Return the hash of a term that stands for a flat tuple, or "" for any other term."""
     return digest(term[1]) if term[0] == TUPLE and tuple not in map(type, term[1]) else ""
 
 
 def has_stable_attributes(kind: type) -> bool:
-    """Return whether no attribute of a class's instances belongs to the standard library."""
+    """Return whether a class inherits no instance attributes from the standard library."""
     return all(
         base in WITHOUT_ATTRIBUTES or base.__module__ == "collections.abc" or not is_standard(base)
         for base in kind.__mro__

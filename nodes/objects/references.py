@@ -3,13 +3,13 @@
 A stored (*frozen*) state refers to such objects by name instead of copying them.
 
 * The user's definitions are named by `__qualname__` alone, since their module's name depends on how
-  it was loaded. Definitions with equal names are numbered in the order of a reproducible walk from
-  the model.
+  it was loaded. Definitions with equal names are numbered, in a reproducible order.
 * A library's definitions are named `module:qualname`.
 * Anything else gets a *local* name, which is unique but means nothing to another process.
 
-Sentinels need names too, because code compares them with `is`. `reachability.Scan` finds the user's
-sentinels. This file finds those of the modules that `Scan` skips.
+A sentinel such as `MISSING = object()` needs a name too, because a copy would fail an `is` test.
+`reachability.Scan` finds the user's sentinels, and this file finds those in the modules that `Scan`
+skips.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class NodeGlobals(Protocol):
     """Gives property functions access to the globals and clocks that differ from node to node."""
 
     def may_be_read(self, node: Any, values: Iterable[object]) -> bool:
-        """Return whether a property's result may depend on more of `node` than these `values`."""
+        """Return whether a property may read more of `node` than `values`, such as its clock."""
 
     def adapt(
         self, function: Callable[..., Any], call: PropertyCall, on_copies: bool = False
@@ -85,19 +85,24 @@ class DynamicClasses(Container[object], Protocol):
     """
 
     def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
-        """Return `layout`, extended to read such a class or an instance of one."""
+        """Extend `layout`, which says how to read an object, for a dynamic class or its
+        instances.
+        """
 
     def first_equal(self, code: CodeType) -> CodeType:
-        """Return the first code object seen that equals `code`, which each class copy generates."""
+        """Return the first code object seen that equals `code`, so that copies of a class share
+        their generated methods' code.
+        """
 
 
 class References:
-    """A registry of names for code and constants, which are the same in every process.
+    """A registry that names code and constants, in the same way in every process.
 
-    A frozen state holds such an object as a *term*, usually the tuple (REFERENCE, name), and not as
-    a copy. The definitions reachable from `roots` are named first, and others as they are met.
-    `_aliases` replaces the names of the user's modules, which depend on how they were loaded.
-    `local_names` are the names that mean nothing to another process.
+    A frozen state does not copy these objects. It holds a *term*, usually (REFERENCE, name). The
+    definitions reachable from `roots` are named first, and others as they are met.
+
+    `_aliases` has stable names for the user's modules, whose real names depend on how they were
+    loaded. `local_names` mean nothing to another process.
     """
 
     def __init__(self, roots: Iterable[object] = (), sealed: Iterable[str] = ()) -> None:
@@ -117,8 +122,9 @@ class References:
         self.image_bytes = 0
         self.local_names: set[str] = set()
         self.is_searching = False  # constants added during a search get local names
-        self._uses: Counter[str] = Counter()  # how many namesakes each name has had
-        self._codes: dict[tuple[int, int], FunctionCode] = {}  # by the addresses of its two parts
+        self._uses: Counter[str] = Counter()  # by name: how many further objects wanted it
+        # By the addresses of code and globals.
+        self._codes: dict[tuple[int, int], FunctionCode] = {}
         self._aliases: dict[str, str] = {}  # by the name of a module of the user
         self._namespaces: dict[int, dict[str, Any]] = {}  # the globals of the user's functions
         self._indexed: set[str] = set()  # the modules that `_index` has walked
@@ -168,7 +174,7 @@ class References:
         return self.classes[kind]
 
     def most_namesakes(self) -> int:
-        """Return the most times that one locally named definition has been created again."""
+        """Return the largest number of further definitions that wanted the same local name."""
         return max((uses for name, uses in self._uses.items() if name.startswith("?:")), default=0)
 
     def portable_path(self, dotted: str) -> str:
@@ -215,7 +221,8 @@ class References:
         ):
             code = self.step_classes.first_equal(code)
         namespace = function.__globals__
-        # Try a walk of its module first. Failing that, "?:" marks a name for this process only.
+        # If the code has no name yet, index its module. Failing that, give it a local name, which
+        # starts with "?:".
         if (key := (id(code), id(namespace))) not in self._codes:
             self._index(str(namespace.get("__name__")))
         if key not in self._codes:
@@ -229,10 +236,10 @@ class References:
                 name.removeprefix(MODULE) if name.startswith(MODULE) else name.rpartition(":")[0]
             )
             if module and module not in sys.modules:
-                with suppress(ImportError):  # another process imported it in a handler
+                with suppress(ImportError):  # the process that saved the state had imported it
                     import_module(module)
-            # What a lookup cannot find, such as a lambda, is named by `_index`, which walks the
-            # module.
+            # Look the name up. If that fails, as for a lambda, `_index` names the module's other
+            # definitions.
             if (item := self._find(name)) is not None:
                 return self.objects.setdefault(name, item)
             self._index(module)
@@ -250,7 +257,7 @@ class References:
         """Name the sentinels, modules, definitions and code that `root` leads to."""
         walk = reachable(root)
         for path, item in walk:
-            if type(item) is object:  # a sentinel, which perhaps only moves and properties name
+            if type(item) is object:  # a sentinel; perhaps only moves and properties use it
                 label = path.rpartition("/")[2]
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if is_a(item, (*DEFINITIONS, ModuleType))]
@@ -264,7 +271,7 @@ class References:
                 self._aliases.setdefault(module_name(item), f"<model {len(self._aliases)}>")
             if is_a(item, ModuleType):
                 self.term(item)
-            # A library definition that can be imported by its name is left until it is met.
+            # An importable library definition is named later, when it is first needed.
             elif is_own or self._find(":".join(origin(item))) is not item:
                 self._define(origin(item)[1], item)
         for item in items:
@@ -283,10 +290,11 @@ class References:
         return (ENUM, self.term(kind)[1], member._value_) if type(member._value_) is int else None
 
     def _definition_term(self, item: Any) -> Term:
-        """Name a class or function that no root led to, and return its term. A closure gives None.
+        """Name a class or function that `roots` did not reach, and return its term (None for a
+        closure).
 
-        The name under which the item can be imported is preferred. Next comes a name from a walk of
-        its module, and as a last resort a local name.
+        Use its import name if it has one, else the name that `_index` finds in its module, else a
+        local name.
         """
         module, qualname = origin(item)
         name = qualname if module in self._aliases else f"{module}:{qualname}"
@@ -372,7 +380,8 @@ class References:
         for part in rest:
             item = own_dict(item).get(part)
             item = item.__func__ if is_a(item, staticmethod | classmethod) else item
-        # Perhaps a built-in type that its module does not export. A name with "(" is that of code.
+        # Try the built-in types that the module does not export. A name with "(" denotes a code
+        # object, not a type.
         if item is None and not rest and module in sys.stdlib_module_names and "(" not in first:
             return hidden_type(module, first)
         return item
@@ -414,7 +423,7 @@ def labelled_parts(value: Any, layout: ClassLayout) -> list[tuple[str, Any]]:
     parts: list[tuple[str, Any]] = []
     style = layout.adapter.style
     read = layout.adapter.read
-    with suppress(Exception):  # a constant need not be readable
+    with suppress(Exception):  # skip content that cannot be read
         content = [*read(value)] if read and style != OPAQUE else []
         if style == MAPPING:
             # A mapping's content is its default factory, then keys and values in turn.

@@ -138,13 +138,15 @@ class FormPrinter:
             yield path, term
             if is_exhaustive or (depth < MAX_DEPTH and self.is_expanded(term)):
                 queue += [(path + label, part, depth + 1) for label, part in self.children(term)]
-            # record[2] is the built-in content. Parts such as keys have no label of their own, so
-            # they take their owner's path.
+            # Enter the built-in content, record[2]. Parts such as dict keys have no label, so they
+            # get their container's path.
             if is_exhaustive and is_record(record := self.follow(term)):
                 queue += [(path, part, depth + 1) for part in record[2] if type(part) is tuple]
 
     def leaves(self, path: str, term: Term, depth: int) -> Iterator[tuple[str, str]]:
-        """Yield (path, text) for each leaf of a term. An object listed elsewhere gets one line."""
+        """Yield (path, text) for each leaf of a term. A shared object that is listed under another
+        path yields one pair.
+        """
         record = self.follow(term)
         if is_link(term) and self.homes.get(term[1], path) != path:
             yield path, self.format(term)
@@ -157,7 +159,8 @@ class FormPrinter:
                 yield path, f"{short_name(record[1])}(…)"
             for label, part in self.children(term):
                 yield from self.leaves(path + label, part, depth + 1)
-        # The root has an empty path. If it is an object without attributes, it gets no line.
+        # Yield any other value on one line, except a root (empty path) that is an object without
+        # attributes.
         elif path or not is_record(record) or record[0] != OBJECT:
             yield path, self.format(record)
 
@@ -231,7 +234,7 @@ class FormPrinter:
         """Return the name of a class, function or global, or the value of a frozen constant."""
         value = self.references.resolve(name)
         if issubclass(type(value), Symbolic):
-            # Hide the value, so that the diagnosis of growing states does not count it as growth.
+            # Hide a counter's value, or the report on ever-growing states would count it as growth.
             return "counter"
         layout = self.references.describe(type(value))[0]
         if (

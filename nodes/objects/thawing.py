@@ -3,17 +3,16 @@
 The saved state is a *form*: nested tuples, with a numbered *record* for each object. A *term* is
 any value in a form, and a *link* is a term that refers to a record.
 
-The problem is order. Objects may form cycles, so parts cannot always be made before their owners.
-But the keys of a dict or set, and the arguments of a C constructor, must be complete before use.
-`pickle` fails on a cycle through a hashed key, for example.
+Objects may form cycles, so an object's parts cannot always be made before the object. Yet dict
+keys, set members and the arguments of a C constructor must be complete before use. (`pickle` fails
+on a cycle through a key.) So thawing has four stages:
 
-1. Every instance, list, dict and set is created empty, so that anything may refer to it. Objects
-   that cannot be filled later, such as frozensets, are marked UNBUILT.
-2. The first pass fills the objects from last to first, which usually meets parts before their
-   owners. It never hashes a linked object or recurses into another record. Instead it leaves that
-   part out (a *gap*) and postpones the record.
-3. The second pass fills the postponed records again, parts first, and builds UNBUILT objects on
-   demand. This overwrites the gaps.
+1. Create every instance, list, dict and set empty, so that anything may refer to it. Mark as
+   UNBUILT the objects that cannot be filled later, such as frozensets.
+2. The first pass fills the objects from last to first, which usually completes parts first. If a
+   part would require hashing a linked object or building another record, leave it out (a *gap*).
+3. The second pass refills the records that have gaps, parts first, and builds UNBUILT objects on
+   demand.
 4. In a cycle, a key may still have been incomplete when it was inserted. `rehash` refills those
    dicts and sets until each finds all its keys.
 
@@ -126,7 +125,9 @@ class Thawer:
         return self.values([self.root])[0]
 
     def layout(self, record: Record) -> ClassLayout:
-        """Return the layout of a record's class. Raises UnsupportedState for an opaque record."""
+        """Return how to rebuild the record's class. Raises UnsupportedState if the record is
+        OPAQUE.
+        """
         # A record begins with its style and its class name.
         kind = self.references.resolve(record[1])
         if record[0] == OPAQUE:
@@ -190,9 +191,9 @@ class Thawer:
         return value
 
     def unbuilt(self, number: int) -> Any:
-        """Build and return the object `number`, which is needed before its turn.
+        """Build and return the object `number` early, because another object needs it.
 
-        The first pass instead counts a gap, and returns UNBUILT.
+        In the first pass, count a gap and return UNBUILT instead.
         """
         if self.is_first_pass:
             self.gaps += 1
@@ -218,7 +219,8 @@ class Thawer:
         # An object whose adapter has no `build` starts empty, and `fill` supplies its content.
         if layout.adapter.build is None:
             return layout.base.__new__(kind)
-        # Tuples and bound methods only store their parts, which may therefore still be empty.
+        # Wait until the parts are complete, except for tuples and bound methods, which merely store
+        # them.
         if layout.base not in (tuple, MethodType) and self.must_wait(terms):
             return UNBUILT
         gaps_before = self.gaps
@@ -241,8 +243,8 @@ class Thawer:
             if not layout.slots and OWN_DICT not in names:
                 own_dict(value).update(zip(names, parts, strict=True))
             elif self.gaps == gaps_before or not layout.nullable:
-                # Only exceptions have `nullable` slots. These check the type of a value and would
-                # refuse UNBUILT, so they are set only if there is no gap.
+                # An exception's `nullable` slots check their value's type and would refuse UNBUILT.
+                # So set them only if there is no gap.
                 set_attributes(value, layout, zip(names, parts, strict=True))
         if not content or (fill := layout.adapter.fill) is None:
             return

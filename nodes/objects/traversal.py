@@ -50,8 +50,8 @@ from .references import References
 TRUE = (BOOL, 1)  # tagged, because True == 1
 FALSE = (BOOL, 0)
 MAX_DEPTH = 16  # A value that is nested more deeply gets a record of its own.
-# The most immutable objects that an unordered form writes inline. Without a bound, a cycle of them
-# would never end.
+# The most immutable objects to write inline with `unordered`. Without a limit, a cycle of them
+# would be copied forever.
 MAX_COPIES = 10_000
 # In a sort key, a set of objects that is nested in more sets than this is reduced to its size.
 MAX_KEY_NESTING = 2
@@ -59,9 +59,9 @@ MAX_KEY_NESTING = 2
 
 @record(slots=True)
 class FreezeOptions:
-    """The options of a traversal. The function `freeze` describes the first three.
+    """The options for freezing a value. The function `freeze` describes the first three.
 
-    An `unordered` form disregards the order of dict entries and attributes.
+    With `unordered`, the order of dict entries and attributes does not affect the form.
     """
 
     unordered: bool = False
@@ -109,7 +109,7 @@ class Freezer:
         self.unreadable: list[tuple[Record, str]] = []  # placeholder records, with the reason
         self.depth = 0  # how deeply the current term is nested
         self.copies = 0  # how many immutable objects an unordered form has written inline
-        self.needs_trial = False  # whether only a trial can show that thawing is faithful
+        self.needs_trial = False  # whether to thaw a copy, to test that no state is lost
         # The flags below describe the value. `freeze` copies them into its result, `Frozen`.
         self.is_thawable = True
         self.has_order = False
@@ -170,8 +170,8 @@ class Freezer:
             self.holds_node = True
         if not layout.has_identity:
             return references.constants.get(address) or self.inline(value, layout, name)
-        # Two equal immutable values may be one object or two. An unordered form hides the
-        # difference by writing them inline.
+        # With `unordered`, write immutable values inline, so that it does not matter whether two
+        # equal values are one object.
         if layout.is_frozen:
             self.has_order = True
             if self.options.unordered and self.copies < MAX_COPIES:
@@ -183,7 +183,7 @@ class Freezer:
             or (self.options.copies_frozen and layout.is_frozen)
         ):
             return references.constants[address]
-        for freezer in self.outer:  # a sort key links to objects that are already numbered
+        for freezer in self.outer:  # reuse the numbers given by enclosing traversals
             if address in freezer.links:
                 # The nesting level tells apart the record numbers of different traversals.
                 return len(freezer.outer), freezer.links[address]
@@ -205,7 +205,9 @@ class Freezer:
         return TUPLE, items
 
     def inline(self, value: Any, layout: ClassLayout, name: str) -> Term:
-        """Return the term of an object whose identity does not count."""
+        """Return the term of an object such as a date, which is saved by value even if it is
+        shared.
+        """
         if layout.kind is tuple and type(value) is not tuple:  # the checker's `ExactTuple`
             return self.tuple_term(tuple(value))
         # Queue the value for a numbered record, which bounds the recursion and lets a set of
@@ -294,11 +296,12 @@ class Freezer:
                 self.instance_dicts.append(id(stored))
             if layout.views:
                 stored = {key: part for key, part in stored.items() if key not in layout.views}
-            # The same attributes could have been set in another order.
+            # With several attributes, the order in which they were set can differ between equal
+            # objects.
             if len(stored) > 1:
                 self.has_order = True
-            # The `attrs` library caches a hash that depends on the hash seed. None makes it
-            # recompute the hash.
+            # Clear the hash that `attrs` caches, since it depends on the hash seed. `attrs` will
+            # recompute it.
             if CACHED_HASH in stored:
                 stored = stored | {CACHED_HASH: None}
         if layout.slots:
@@ -314,7 +317,9 @@ class Freezer:
         return stored
 
     def attribute_names(self, attributes: dict[str, Any]) -> tuple[tuple[str, ...], bool]:
-        """Return the attribute names to store, and a flag that none was omitted or reordered."""
+        """Return the attribute names to store, and True unless the options omit or reorder
+        names.
+        """
         names = tuple(attributes)
         options = self.options
         if options.ignore:
@@ -354,7 +359,9 @@ class Freezer:
         return sorted(range(len(keys)), key=ranks.__getitem__)
 
     def object_ranks(self, keys: Collection[Any]) -> list[Any]:
-        """Return a sort key for each object: its form, and on a tie, what it shares with others."""
+        """Return each object's form as its sort key. Ties are broken by which parts the objects
+        share with others.
+        """
         freezers = [self.nested() for _ in keys]
         ranks = [form_bytes(freezer.run(key)) for freezer, key in zip(freezers, keys, strict=True)]
         # Only the outermost traversal breaks ties, and only if there are any.

@@ -1,7 +1,7 @@
 """Count the steps of checked asyncio programs, for the watchdog that detects endless steps.
 
-While the count rises, the watchdog need not sample the stack. A sample holds references to frames,
-which may delay the finalizer of an object that the program has dropped.
+While the count rises, no step is stuck, so the watchdog does not sample the stack. Sampling is best
+avoided: it keeps frames alive, which may delay the program's finalizers.
 """
 
 from __future__ import annotations

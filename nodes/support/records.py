@@ -84,7 +84,7 @@ class Deferred:
 
 
 def compared(cls: Any, instance: str) -> str:
-    """Return the source of the tuple by which an instance is compared."""
+    """Return source code such as "(self.a,self.b,)" for the fields that `==` compares."""
     return f"({''.join(f'{instance}.{m.name},' for m in fields(cls) if m.compare)})"
 
 
@@ -124,7 +124,9 @@ def init_lines(cls: Any) -> Iterator[str]:
 
 
 def frozen_methods(cls: Any) -> dict[str, Any]:
-    """Return a frozen class's `__setattr__` and `__delattr__`. A subclass may add attributes."""
+    """Return a `__setattr__` and a `__delattr__` that refuse changes, except to a subclass's own
+    attributes.
+    """
     names = {member.name for member in fields(cls)}
 
     def assign(self: Any, name: str, value: object) -> None:

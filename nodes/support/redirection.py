@@ -5,12 +5,12 @@ Replacing a module's attribute would miss references taken at import time, such 
 object itself is changed to call a replacement. All threads see the change, so the replacement must
 call the original in any thread that is not running a step.
 
-A C function object points to a definition (`PyMethodDef`), and holds a first argument, usually its
-module. The patch swaps in a definition for `PyObject_Vectorcall`, which calls its first argument,
-and makes the replacement that argument.
+A C function object holds a pointer to its definition (`PyMethodDef`) and a hidden first argument,
+usually its module. The patch points it to `PyObject_Vectorcall`, which calls its first argument,
+and stores the replacement as that argument.
 
-`nodes/guards/interception.py` patches the original definition instead, so it still sees each real
-call. That technique cannot pass keywords, as in `now(tz=UTC)`, or return None.
+`nodes/guards/interception.py` patches the original definition, so it still sees each real call. Its
+technique would not do here: it cannot pass keywords, as in `now(tz=UTC)`, or return None.
 
 Invariants:
 
@@ -53,7 +53,7 @@ class Definition(ctypes.Structure):
 
 
 class Change(NamedTuple):
-    """One patch: the calls that apply it, and the calls that undo it. None runs Python code."""
+    """The calls that apply one patch, and those that undo it. No call runs Python code."""
 
     make: list[Callable[[], object]]
     undo: list[Callable[[], object]]
@@ -105,7 +105,8 @@ def unredirected(function: Any) -> Any:
 
     Call this while the function is not redirected, since it copies the current pointers.
     """
-    # Without our C extension, the isolation guards replace some built-ins with Python wrappers.
+    # Return a Python wrapper as it is. Without our C extension, the checker wraps some built-ins to
+    # watch their calls.
     if type(function) is not BuiltinFunctionType:
         return function
     return new_function(*fields_of(function)[:WEAK_REFERENCES])

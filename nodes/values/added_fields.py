@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import Field, fields
 from typing import Any
 
-# The metadata of an added field. `omit_if_empty` alone omits a field only from the traces of TOML
-# scenarios, since old traces of Python networks include such fields.
+# The metadata of an added field. "omit_if_empty" affects only the traces of TOML scenarios, since
+# old traces of Python networks include fields with that mark. "added" extends it to networks.
 ADDED = {"omit_if_empty": True, "added": True}
 
 

@@ -46,7 +46,8 @@ def try_orders(
     if not first.widths:  # no order had to be chosen
         return Orders(results, True, set())
     enumeration = Enumeration(first)
-    # With one or two choices, trying every order costs no more than the two probes.
+    # Test for a broadcast with two more orders, unless trying every order costs no more (at most
+    # two choices).
     if is_broadcast and first.only_broadcasts() and len(first.widths) > 2:
         probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
         results += [probe.run(call) for probe in probes]

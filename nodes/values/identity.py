@@ -4,9 +4,10 @@ Python's `==` is too coarse for that: `True == 1`, NamedTuples of different clas
 dataclass ignores its `compare=False` fields. `identity` encodes the type and every part of a value,
 without calling its `__eq__`.
 
-A class, function or other object that compares by address is encoded as its name and a *serial*, a
-number that is valid only in this process. `canonical` drops the serials, so traces can store hashes
-(*digests*) of its text. Control characters mark such special parts, and are escaped in strings.
+An object that compares by address, such as a class or function, is encoded as its name and a
+*serial*: a number that is valid only in this process. `canonical` drops the serials, so that hashes
+(*digests*) of its text can be stored in traces. Control characters mark serials and other special
+parts, and are escaped in ordinary strings.
 """
 
 from __future__ import annotations
@@ -87,7 +88,7 @@ _tangled: dict[int, Any] = {}  # by address: the keys that have exceeded MAX_REV
 
 
 class Shape(NamedTuple):
-    """The parts that the encoder of a frozen dataclass or tuple subclass reads, for native code."""
+    """Tells the native code which parts of a frozen dataclass or tuple subclass to encode."""
 
     tag: str
     fields: tuple[str, ...] | None = None  # None for a tuple
@@ -142,7 +143,7 @@ def mark_constant_node(node: Any) -> None:
     This is for a constant without `__eq__`, which the user's code may compare with other nodes.
     """
     if id(node) not in _constant_nodes:
-        # Only the serial is added, so that stored digests stay the same.
+        # Add only a serial: `canonical` drops it, so stored digests stay the same.
         _constant_nodes[id(node)] = SERIAL.findall(_reference(node))[-1]
         clear_cache()
 
@@ -275,7 +276,7 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_copy(first: Any, second: Any) -> bool:
-    """Quickly test whether two values are the same state. The answer may be a false negative.
+    """Quickly test whether two values are the same state. True is certain, but False is not.
 
     Tuples and simple dataclasses are compared part by part, which avoids encoding shared parts.
     """
@@ -394,7 +395,8 @@ def _reference(value: Any) -> str:
             origin = f"{value.__module__}{line}"
         elif is_a(value, ModuleType):
             name = value.__name__
-        # The origin comes first, so that objects of the same name sort alike in every process.
+        # Put `origin` before the process-specific number, so that objects of one name sort alike in
+        # every process.
         serial = f"\0{origin[-12:]}:{next(_serials)}\1"
         referents[serial] = value
         _references.setdefault(id(value), f"<{name}{_captured(value)}{serial}")
@@ -499,7 +501,8 @@ if native.is_built():
     identity = _quick.identity
     node_identity = _quick.node_identity
     encode_tuple = _quick.encode_tuple
-    # Spark pickles closures with the globals that they use, which may be these methods.
+    # Make the native encoder picklable: Spark pickles the globals that a closure uses, which may be
+    # its methods.
     copyreg.pickle(QuickEncoder, lambda _: (_native_encoder, ()))
 
 
@@ -533,7 +536,8 @@ def _encoder(kind: Any) -> Encoder:
 
 
 def _hidden_readers(kind: Any) -> Iterator[Reader]:
-    """Yield functions that each read some state which `_usual_encoder` misses, or return false.
+    """Yield functions that read the state which `_usual_encoder` misses. Each returns a false value
+    if there is none.
 
     `_usual_encoder` relies on iteration and pickling. A subclass may override those, and they omit
     some state even in the standard library.
@@ -549,7 +553,7 @@ def _hidden_readers(kind: Any) -> Iterator[Reader]:
         return
     elif kind.__name__ == "ndarray" and kind.__module__ == "numpy":
         yield lambda array: not array.flags.writeable
-    # Look for more hidden state only in the user's classes. In a library's class it may be a cache.
+    # Look further only in the user's classes. A library's hidden state may be just a cache.
     if not is_user_code(kind) or kind.__eq__ is object.__eq__:
         return
     if issubclass(kind, dict):

@@ -84,7 +84,7 @@ class Schedule(SetOrders):
         return self.origins[id(source)][1] if id(source) in self.origins else id(source)
 
     def on_derived(self, result: Any, source: Any) -> None:
-        # The same operation on the same set gives the same order again.
+        # Record where `result` came from, so that repeating the operation gives the same order.
         self.origins[id(result)] = result, self.origin(source)
 
     def key(self, source: Any, members: list[Any]) -> Hashable:
@@ -142,12 +142,12 @@ class Enumeration:
             for is_reversed in (False, True):
                 self.schedules.append(first.variant(rotation=rotation, is_reversed=is_reversed))
                 yield self.schedules[-1]
-        # Warn only of loops of unknown kind. If a fold (such as `max`) or a broadcast depends on
-        # the order, the sample already shows that.
+        # Warn of untried orders only for loops of unknown effect. If a call like `max` or a
+        # broadcast depends on the order, the sampled orders already reveal that.
         note_sampled(self.places({Usage.UNKNOWN}))
 
     def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
-        """Return "file:line" of each iteration so far whose order was chosen, if it is in
+        """Return "file:line" of each loop so far that needed an order and has one of these
         `usages`.
         """
         return {where for each in self.schedules for where, use, _ in each.loops if use in usages}
@@ -232,10 +232,10 @@ on_forget(property_views.clear)
 
 
 def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
-    """Evaluate the property `call` under different set orders, and return the result that counts.
+    """Evaluate the property `call` under different set orders, and return one result.
 
-    If some orders give True and others do not, return True if `seeks_true` is True, and the other
-    result if it is False. If `seeks_true` is None, return the first result and record a warning.
+    If only some orders give True, `seeks_true` decides. True selects True, and False selects the
+    other result. None selects the first result, and records a warning.
     """
     first = Schedule(separates_equal=True, is_property=True)
     result = first.run(call)

@@ -2,13 +2,14 @@
 
 The order of a set depends on PYTHONHASHSEED and on how the set was built, and neither is part of
 the model's state. So the user's code gets *views*: subclasses of set and frozenset that ask the
-current `SetOrders` for each next member. Taking one member out of n thus costs n runs of the code,
-and only a complete iteration costs n! runs.
+current `SetOrders` for each next member. Code that takes one member out of n is thus run n times.
+Only a complete iteration costs n! runs.
 
-In a handler of a `Node` subclass, an order is one more nondeterministic choice (`ScriptedOrders`).
-Other code is called once per order (`all_orders.py`). A set that the code builds itself is no view.
-`nodes/calls/built_sets.py` tries its orders in a handler, and `nodes/guards/sets/flow.py` finds the
-places that need a warning.
+In a handler of a `Node` subclass, the order is a nondeterministic choice (`ScriptedOrders`). Other
+code is called once per order (`all_orders.py`).
+
+Sets that the user's code builds itself are not views. `nodes/calls/built_sets.py` tries their
+orders in handlers, and `nodes/guards/sets/flow.py` finds the places that need a warning.
 """
 
 from __future__ import annotations
@@ -58,11 +59,11 @@ class SetOrders(ABC):
 
     @abstractmethod
     def key(self, source: Any, members: list[Any]) -> Hashable:
-        """Return what two sets must share to be iterated in the same order."""
+        """Return a key for the set `source`. Sets with equal keys iterate in the same order."""
 
     @abstractmethod
     def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
-        """Split a set's sorted members into a fixed start, and the members left to pick from."""
+        """Return two lists: the members whose order is fixed now, and those to be picked later."""
 
     def on_derived(self, result: Any, source: Any) -> None:  # noqa: B027  # optional
         """Record that the set `result` was computed from the set `source`."""
@@ -76,7 +77,7 @@ class SetOrders(ABC):
         If that code cannot observe the order, as in `sorted(source)`, no choice is made.
         """
         kinds = {*map(type, members)}
-        # Mixed or other types may lack a total order.
+        # Only ints alone or strings alone are sure to be comparable; others need a key.
         members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
         usage = Usage.UNKNOWN
         if is_loop:

@@ -1,7 +1,8 @@
 """Suggest what to run next, at the end of the output of `roamcheck check` and `hunt`.
 
 An `Ending` is the final block of that output, with the verdict, facts and suggested commands. A
-`question` holds the parsed options. A *world* is a set of assumptions about links, real or ideal.
+`question` holds the parsed options. A *world* is a set of assumptions about links: in the "ideal"
+one, unlike the "real" one, both ends detect a disconnect at once.
 """
 
 from __future__ import annotations
@@ -56,9 +57,10 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
 def with_bursts(
     ending: Ending, question: Check | Deviations | GraphScopes | Scopes | AnyHunt, result: Result
 ) -> Ending:
-    """Return `ending`, with a suggested hunt first if a passing run did not reach a code limit.
+    """Add a `hunt` command to `ending` if a passing run did not reach a limit in the user's code.
 
-    A code limit is a constant such as a window size. The hunt repeats one move to exceed it.
+    An example is a window size. The hunt, which is listed first, repeats one move to exceed the
+    limit.
     """
     if not result.ok or not any(isinstance(each, PassableLimit) for each in result.unreached):
         return ending
@@ -92,14 +94,15 @@ def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
 def with_races(
     ending: Ending, question: Check | Deviations | GraphScopes, result: Result
 ) -> Ending:
-    """After a pass, add to `ending` a command that lets moves overlap, if by default they do not.
+    """After a pass, add to `ending` a command that also checks overlapping moves (races).
 
-    Overlapping moves (races) are off by default, since they would fail designs that rule them out.
+    A model may disable races by default, since they would fail designs that rule them out.
     """
     if not result.ok or not (settings := result.system.racing_settings()):
         return ending
     racing = replace(question, params={**(question.params or {}), **settings})
-    # The user's model function may wrap `pubsub.model`, and refuse or ignore these parameters.
+    # Suggest nothing if the user's function, which may wrap `pubsub.model`, refuses or ignores
+    # these parameters.
     with suppress(ModelError, UsageError):
         with output_hidden():
             system = replace(racing, world=result.system.world).load()

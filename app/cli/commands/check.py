@@ -47,7 +47,7 @@ def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> No
 
     Exit code: 0 all hold, 1 a property is violated, 2 bad input, 3 undecided, 130 interrupted.
     """
-    if without:  # partial order is the only reduction, so "symmetry" is already off
+    if without:  # `--without symmetry` does nothing: only partial-order reduction exists
         report.warn("warning: --without is deprecated; use --no-reduction")
         flags["reduce"] |= "partial-order" in without  # as if --no-reduction were given
     question = ask("check", models, flags)
@@ -137,7 +137,7 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
             report.warn(f"warning: {target}: in the {world} world, {reached}")
             break
         with reporter.model_output(), report.progress(system.name) as progress:
-            on_found = None if results else announce  # the first world decides
+            on_found = None if results else announce  # announce only in the first world
             results.append(question.examine(system, limit, progress, on_found))
         warn_if_stopped(target, results[-1], limits)
         if results[-1].stats.interrupted:
@@ -164,12 +164,12 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
         reporter.print_traces(result)
         steps = [*filter(None, commands), *further_checks(question, result)]
         ending = reporter.ending(result, paths[0], steps, others=results[1:])
-        # The trace may be an unlikely run.
+        # The counterexample may be an unlikely run, so show the follow-up command as advice too.
         if result.exit_code is ExitCode.VIOLATED and commands[0]:
             ending = ending.adding(Fact("advice", f"{commands[0].purpose}: `{commands[0].line}`"))
         ending = with_bursts(with_races(ending, question, result), question, result)
         reporter.conclude(with_ideal_world(ending, results[1]) if is_both else ending)
-        # Advice is for a person; in a log it is noise.
+        # Give this hint only on a terminal; in a log it is noise.
         if report.is_terminal() and is_violated_by_loss(result):
             report.warn("note: how likely is that? `roamcheck probability` takes a rate of loss")
     return ExitCode.INTERRUPTED if results[-1].stats.interrupted else result.exit_code
@@ -195,7 +195,9 @@ def next_command(result: Result, target: str, question: Check | Deviations) -> C
 
 
 def is_violated_by_loss(result: Result) -> bool:
-    """Return whether a counterexample loses a message, and `probability` supports the model."""
+    """Return whether to suggest `probability`: a counterexample loses a message, and that command
+    supports the model.
+    """
     traces = (trace for name, trace in result.traces.items() if result[name].failed)
     if not any(step.action == "lose" for trace in traces for step in trace.steps):
         return False

@@ -32,8 +32,8 @@ def print_search_stats(stats: Stats) -> None:
             + format_largest(stats.growth.evaluations)
         )
         states = stats.states
-        # In a large search, caching fails if a slot has more than one distinct value per ten
-        # states.
+        # Find the parts of the state that defeat caching in a large search: those with more than
+        # one distinct value per ten states.
         grows = [name for name, n in stats.growth.values.items() if 10 * n > states > 1_000]
         if grows:
             report.prose(
@@ -53,7 +53,8 @@ def format_largest(counts: Mapping[str, int], limit: int = 8) -> str:
 def coverage(result: Result) -> dict[str, Any]:
     """Return what `--counts` adds to the JSON: the guards and moves that were not exercised."""
     steps = [result.model.steps[index] for index in result.stats.unfired] if result.model else []
-    # A move is a step of the environment. "way" marks a further branch of the same move.
+    # List the environment's steps. Skip those with a "way" argument, which are further branches of
+    # the same move.
     moves = [
         str(s) for s in steps if s.kind is StepKind.ENVIRONMENT and "way" not in dict(s.arguments)
     ]

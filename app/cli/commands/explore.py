@@ -82,7 +82,7 @@ def explore(
             system = load_target(subject, {"protocol": protocol, "world": world}, given)
             warn_of_params(system)
         digests = file_digests(system.source_files())
-        # Only a model whose state space may be infinite has a default limit.
+        # If the model has a `default_max_states`, its state space may be infinite.
         limit = MAX_STATES if system.default_max_states is None else MAX_STATES_IF_UNBOUNDED
         with report.progress(system.name) as progress:
             options = EngineOptions(max_states=limit, reduce=False)

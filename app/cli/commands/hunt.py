@@ -38,7 +38,7 @@ ADVISED_LOSSES = 3  # enough to defeat two retries
     epilog="Example: roamcheck hunt routing.py --seconds 60",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")
-@click.option("--loss", hidden=True, multiple=True)  # only for an error that gives advice
+@click.option("--loss", hidden=True, multiple=True)  # refused, with advice
 @debug_option
 def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
     """Run a protocol on many random networks, and shrink each failure.
@@ -62,13 +62,13 @@ def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
 
 
 def advice_on_rates(models: tuple[str, ...], flags: dict[str, Any]) -> str:
-    """Return what to run in place of `hunt --loss`, for the same model or protocol."""
+    """Return advice on which command to use, since `hunt` takes no loss rate (`--loss`)."""
     if models:
         command = lossy_sample(models, flags)
         return "`probability` takes a rate" + (f", or run: {command.line}" if command else "")
     words = given_words("brokers") or ["--brokers", "8"]
     words += given_words("protocol", "readings", "reading", "subscribers", "loss")
-    if (flags["radio"] or "").startswith("detected"):  # drop any budget; silent is the default
+    if (flags["radio"] or "").startswith("detected"):  # omit any ":N"; silent is the default
         words += ["--radio", "detected"]
     command = Command.of("sweep", *words, "--master", "none", "--out", "loss.d")
     return f"to measure delivery at a rate, run: {command.line}"
@@ -148,7 +148,8 @@ def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
     if question.steps and question.steps <= min(stats.depth, MAX_RUN_LENGTH - 1):
         steps = min(10 * question.steps, MAX_RUN_LENGTH)
         longer = again("--steps", str(steps), purpose="to sample longer runs")
-        # More runs are of little use if the typical run ends at the limit.
+        # Suggest longer runs first if the average run uses over half of `--steps`: more runs would
+        # help little.
         is_typical = 2 * stats.transitions > stats.examples * question.steps
         commands.insert(0 if is_typical else 1, longer)
     return commands

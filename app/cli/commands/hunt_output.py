@@ -41,7 +41,7 @@ class FindingOutput(ABC, Generic[F]):
     def announce(self, finding: F) -> None:
         files = self.saved(finding)
         path = files.scenario or files.trace
-        if self.stops_at_first:  # the result follows at once
+        if self.stops_at_first:  # no announcement, since the final result follows at once
             return
         verdict, _, _ = finding.outcome.cells()
         where = "" if path is None else f"; {path}"
@@ -50,7 +50,7 @@ class FindingOutput(ABC, Generic[F]):
             report.remark(f"still {self.activity} (Ctrl-C stops; --first stops at a violation)")
 
     def saved(self, finding: F) -> FindingFiles:
-        """Return the finding's files, which the first call writes."""
+        """Return the finding's files, and write them if this is the first request."""
         if finding not in self.files:
             folder = self.reporter.folder
             try:
@@ -63,9 +63,10 @@ class FindingOutput(ABC, Generic[F]):
         return self.files[finding]
 
     def trace_file(self, result: SeedResult[F], name: str) -> Path | None:
-        """Return the trace file of the property `name`, or None.
+        """Return the trace file that shows a violation of the property `name`, or None.
 
-        A trace names only one property. So if the finding is about another, a second file is saved.
+        A trace names only one property. If the finding's trace names another, a second file is
+        saved.
         """
         finding = result.finding(name)
         if finding is None:
@@ -103,8 +104,8 @@ class FindingOutput(ABC, Generic[F]):
         if report.is_verbose():
             self.print_causes(result.findings)
         shown = self.print_traces(result)
-        # A finding that decides no verdict has no entry in `paths`, so add its replay command here.
-        # An example is a failure that the unchanged protocol may have too.
+        # Add a replay command for each shown finding that `paths` lacks because it decides no
+        # verdict, such as a failure that the unchanged protocol may have too.
         steps = []
         for finding in shown:
             path = self.saved(finding).trace

@@ -169,7 +169,7 @@ class Session:
         state = start.vectors[-1]
         while True:
             for step in enabled_steps(model, state):
-                if step in results:  # ticks do not change the real times
+                if step in results:  # already tried; more ticks would give the same times
                     continue
                 executed = execute_step(presenter, model, 0, model.steps.index(step), state)
                 assert isinstance(executed, TraceStep)
@@ -207,7 +207,7 @@ class Session:
             return self.why(name)
         for step in enabled_steps(model, self.state):
             if is_named(step, name):
-                # A step that raised did not change the state, so it is dropped.
+                # Keep the steps so far, except one that raised, since it did not change the state.
                 kept = [s.index for s in self.trace.steps[: self.position] if s.error is None]
                 path = Execution((*kept, model.steps.index(step)), self.trace.initial_index)
                 self.trace = build_trace(self.builder.system, model, path, engine=self.trace.engine)

@@ -41,10 +41,10 @@ def variant_hunt(variant: str, result: Result, is_hunt: bool) -> Command | None:
 
 
 def network_hunt(question: GraphHunt, result: Result, is_hunt: bool) -> Command | None:
-    """Return a command that hunts the model with bursts. Its purpose names any edit needed first.
+    """Return a command that hunts the model with bursts. Its description says if the model must be
+    edited first.
 
-    Return None if this run was a hunt that allowed bursts, or if the model cannot be hunted with
-    them.
+    Return None if this run already was such a hunt, or if bursts are impossible for the model.
     """
     given = {name: value for name, value in (question.params or {}).items() if name != GRAPH}
     system = loaded(question, given)

@@ -34,7 +34,7 @@ def is_model(target: str) -> bool:
     if not FILE_TARGET.fullmatch(target):
         return takes_params(target)
     project, file, name = locate(target)
-    with model_errors(file), HandlerOutput().diverted():  # the later import shows the output
+    with model_errors(file), HandlerOutput().diverted():  # hide prints; a later import shows them
         module = project.import_model()
     members = vars(module)
     if name in members:

@@ -187,9 +187,10 @@ def run_schedule(
 
 
 def print_schedule(result: ScheduleResult, text: str) -> None:
-    """Print the result of `--steps-only` and the trace `text`, with the verdict after the trace.
+    """Print the trace `text`, and then the verdict of `--steps-only`.
 
-    The verdict comes last because a trace may end while a property is still false.
+    The verdict comes last because the trace's last step may mislead: a property may still be false
+    there.
     """
     goals = [p.name for p in result.trace.model.properties if p.kind is PropertyKind.REACHABILITY]
     if result.status is Status.IMPOSSIBLE and result.property not in (None, *goals):

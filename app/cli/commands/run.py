@@ -131,10 +131,12 @@ def run(
             if not isinstance(error.__cause__, HandlerError):
                 raise
             sys.exit(report_failed_start(name, system, error, lines))
-        # A `Note` is auxiliary information for properties, which exists only in the model.
+        # Warn that real nodes send no `Note`: it is information for properties, and exists only in
+        # the model.
         if noted := getattr(next(iter(configs.values())).layout, "noted", None):
             report.warn(f"note: {', '.join(noted)}: `run` does not transmit a Note")
-        # Check the user's code first: the check refuses harmful code before it runs for real.
+        # Model-check the user's code first, so that harmful code is refused before it runs for
+        # real.
         has_own_code = any(map(is_source_name, system.source_files()))
         checked = check_for_comparison(system) if has_own_code else None
         if checked is not None and checked.exit_code is ExitCode.INTERRUPTED:
@@ -315,7 +317,9 @@ def write_logs(folder: Path, system: System, record: RunRecord) -> None:
 def outcome(
     system: System, record: RunRecord, validation: ValidationResult
 ) -> tuple[str, str, str]:
-    """Return a run's table cells: its deliveries, its violations, and whether it conforms."""
+    """Return a run's table cells: its deliveries, its violations, and whether it matches the
+    model.
+    """
     deliveries = "; ".join(
         f"{s}: {', '.join(received_events(record.logs[s])) or '–'}"
         for s in system.deployment.subscribers

@@ -74,7 +74,8 @@ def search_target(reporter: Reporter, question: Sample) -> ExitCode:
         result = question.examine(
             system, limit, lambda done: show(progress_text(system.name, done)), announce
         )
-    # Measures are the state metrics that Hypothesis maximizes, which `--no-targets` turns off.
+    # `--no-targets` stops Hypothesis from maximizing the model's measures (metrics of a state).
+    # Warn if there are none.
     if result.model is not None and not system.builder().measures():
         warn_unused(["targets"], "on a model without measures")
     paths = reporter.record(result)

@@ -211,7 +211,7 @@ def simulate(
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
         system = load_target(name, {**options, "mutant": mutant}, given)
         runs = runs or DEFAULT_RUNS
-        # A protocol with an injected bug has no stem for file names, so it cannot save traces.
+        # With `--mutant` (an injected bug), traces cannot be saved, so `stem` is None.
         if system.trace_files.stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
         for folder in filter(None, (traces, log)):
@@ -250,7 +250,7 @@ def simulate(
             report.prose(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{text}")
         commands = [lossy or next_command(name, result, paths)]
         if result.capped_runs:
-            is_failed = result.worst_violation() is not None  # then its replay comes first
+            is_failed = result.worst_violation() is not None  # if so, suggest the replay first
             commands.insert(1 if is_failed else 0, uncapped_command(result, options["radio"]))
         report.print_ending(ending.adding(commands=commands))
     sys.exit(result.exit_code)

@@ -44,7 +44,7 @@ def again(*options: str, purpose: str) -> Command:
         if flag in words:
             start = words.index(flag)
             del words[start : start + 2]
-    # The running command has filled the checkpoint's folder, which a new search would refuse.
+    # Add --resume: this command has filled the checkpoint folder, so a new search would refuse it.
     if any(word.partition("=")[0] == "--checkpoint" for word in words) and "--resume" not in words:
         options += ("--resume",)
     end = words.index("--") if "--" in words else len(words)

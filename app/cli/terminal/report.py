@@ -216,7 +216,8 @@ def spinner_line() -> Iterator[Callable[[str], None]]:
 
     spinner = Spinner("dots")
     console = Console(stderr=True, emoji=False)
-    # Live moves other output above the line. It must leave a piped standard output alone.
+    # Rich's `Live` captures other output to print it above the spinner. It must not capture a piped
+    # standard output.
     with Live(spinner, console=console, transient=True, redirect_stdout=sys.stdout.isatty()):
         yield lambda text: spinner.update(text=Text(text))
 

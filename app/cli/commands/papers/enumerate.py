@@ -1,7 +1,8 @@
 """List, save or check every scenario of given sizes, for the option `--enumerate`.
 
-A *scenario* is a network of publish/subscribe brokers and clients, with a script of moves. A
-*cause* groups the violations with the same property, failed condition and executed algorithm lines.
+A *scenario* is a network of publish/subscribe brokers and clients, with a script of moves.
+Violations have the same *cause* if they agree in the property, the failed condition and the
+executed lines of pseudocode.
 """
 
 from __future__ import annotations
@@ -115,7 +116,7 @@ def to_bounds(question: GeneratedSizes) -> EnumerationBounds:
 
 
 def require_few_renamings(bounds: EnumerationBounds) -> None:
-    """Raise BoundsError if removing symmetric scenarios would have to try too many renamings."""
+    """Raise BoundsError if it would take too long to drop scenarios that differ only in names."""
     largest = {name: max(getattr(size, name) for size in bounds.sizes) for name in SIZES}
     # Symmetry reduction permutes the nodes, filters and events of each kind, and the moves.
     renamings = prod(
@@ -223,7 +224,7 @@ def run_enumeration(task: Callable[[], int], question: GeneratedSizes) -> ExitCo
         require_z3("--enumerate")
     except EngineSetupError as error:
         return refuse(error)
-    # The solver module needs Z3, so it is imported only after that check.
+    # Import the solver only now that Z3 is known to be installed.
     from concurrent.futures.process import BrokenProcessPool
 
     from roamcheck.checker.papers.solver import Undecided
@@ -252,8 +253,8 @@ def explain_empty_result(question: GeneratedSizes) -> str:
 
     bounds = to_bounds(question)
     for text in question.where:
-        # Try each constraint alone. Only whether the estimate is zero matters, so one probe will
-        # do.
+        # Find a constraint that no scenario satisfies. One probe suffices to tell whether the
+        # estimated count is zero.
         if not generator.estimate(bounds, (parse_constraint(text),), probes=1):
             return f"no scenario within these bounds satisfies --where {text!r}; widen them"
     return (
@@ -510,7 +511,9 @@ def bound_facts(question: Enumeration, caveats: Caveats) -> Iterator[str]:
 def with_next_step(
     ending: Ending, question: Enumeration, totals: BatchSummary, examples: Mapping[Cause, Example]
 ) -> Ending:
-    """Add to `ending` the most frequent cause and its replay command, or else a larger hunt."""
+    """Add to `ending` the most frequent cause and its replay command. Without violations, suggest a
+    larger hunt.
+    """
     if totals.violating:
         cause, group = totals.ranked_causes()[0]
         where = f"{cause.property}, in {group.scenario.name}"

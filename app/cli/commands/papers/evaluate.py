@@ -129,7 +129,7 @@ def evaluate(
             names or tuple(CONFIGURATIONS), speeds, protocols, range(seed, seed + seeds)
         )
         params = parse_assignments(given, "--set")
-        if rate := params.get("loss"):  # --resume compares texts, and 20% is 0.2
+        if rate := params.get("loss"):  # normalize it, so that --resume treats 20% as 0.2
             params["loss"] = format_rate(parse_rate(rate, f"--set loss={rate}"))
         evaluation = Evaluation(params, parse_assignments(reading, "--reading"))
         if "speed" in evaluation.params:

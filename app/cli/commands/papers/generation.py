@@ -92,7 +92,8 @@ def draw_scenarios(
     with report.counting("scenarios", count) as tick:
         for number, candidate in enumerate(candidates, 1):
             tick(number)
-            # A title lists every ordered pair of moves, which would fill pages in a large scenario.
+            # If `has_pool` is false, the scenario may be large. Its title then omits the order of
+            # moves, which could fill pages.
             title = scenario_title(candidate if has_pool else replace(candidate, before=()))
             yield to_scenario(candidate, f"generated-{number:06}", title)
     if not number:
@@ -107,8 +108,8 @@ def draw_scenarios(
 def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
     """Return whether it is quick enough to make all `draws` first, and then pick among them.
 
-    Releases up to 0.4.0 always did so. With `--seed`, more work is allowed, so that the seed keeps
-    its scenarios unless drawing them took minutes.
+    Releases up to 0.4.0 always did so. With `--seed`, more work is allowed, so that an old seed
+    still gives the same scenarios, unless drawing them took minutes.
     """
     work = fmean(work_per_draw(size, bounds) for size in bounds.sizes)
     if work > MAX_WORK_PER_DRAW:

@@ -73,8 +73,8 @@ COST_COLUMNS = (
     ("sent", "frames", "{:,.0f}"),
     ("migrations", "migrated", "{:.1f}"),
 )
-# Each key is a metric that is undefined for a run without expected or delivered events. Its value
-# names the metric that is 0 in such a run.
+# The metrics that are undefined if a run expected or delivered no events. Each maps to the metric
+# whose value 0 identifies such a run.
 NEEDS_EVENTS = {"rate": "to_receive", "hops": "hops", "max_hops": "hops", "delay": "hops"}
 MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
 MOVE_WINDOWS = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event
@@ -134,10 +134,10 @@ def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
 
 
 def inapplicable_readings(protocol: str) -> dict[str, str]:
-    """Return the printed value of each reading that does not apply to `protocol`.
+    """Return the default value of each reading that does not apply to `protocol`.
 
-    A reading is an interpretation of an ambiguous passage in the papers. Its printed value follows
-    the text as published.
+    A reading is a choice of how to interpret an ambiguous passage in the papers. The default
+    follows the text as printed.
     """
     return {r.name: r.printed for r in READINGS if not r.applies_to(protocol, by_messages=True)}
 
@@ -321,7 +321,7 @@ def simulate_radio(
                         replays.append(diagnosis.replay)
                 lines.add(records[-1])
     except KeyboardInterrupt:
-        # Reported below, with the results of the finished runs.
+        # The interrupt is reported below, with the results of the finished runs.
         pass
     lines.close()
     code = ExitCode.INTERRUPTED if len(records) < runs else ExitCode.HOLDS
@@ -389,13 +389,14 @@ class Diagnosis(NamedTuple):
 def diagnose(
     run: Experiment, protocol: str | Variant, readings: Readings, folder: Path, stem: str
 ) -> Diagnosis | None:
-    """Check the moves around each delivery failure, and save the first counterexample.
+    """Try to reproduce a delivery failure of `run` in the model checker, and save the first
+    counterexample.
 
-    Returns None if no failure can be reproduced without the radio's losses.
+    A failure is a lost or duplicated event. The node movements just before and after its
+    publication become a small scenario, which is checked with more and more of those movements. The
+    scenario and its trace are saved in `folder` under the name `stem`.
 
-    A failure is an event that the simulated `run` lost or duplicated. The node movements just
-    before and after its publication become a small scenario, in windows of growing size, which is
-    model checked. The scenario and its trace are saved in `folder` under the name `stem`.
+    Return None if no failure can be reproduced without the radio's losses.
     """
     base = protocol.base if isinstance(protocol, Variant) else protocol
     # The simulator names its brokers with the prefix "b".

@@ -79,8 +79,8 @@ def sweep_point(reporter: Reporter, next_step: Command, question: DeviationSweep
             else:
                 keep_conclusion(store, found, paths)
     code = jobs.verdict(found, workers).exit_code
-    # Without a violation, `reporter.ending` could suggest a rerun, which fails because the output
-    # folder is in use.
+    # Use `reporter.ending` only after a violation. Otherwise it could suggest a rerun, which would
+    # fail because the output folder is in use.
     ending = reporter.ending(result, paths) if code is ExitCode.VIOLATED else result.ending()
     if ending.word is Word.PASSED and code is not ExitCode.HOLDS:
         ending = ending._replace(word=Word.UNDECIDED, cause=f"a job has failed; {RESUME_HINT}")

@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 
 REMOTE_TRACES = "roamcheck-traces"  # the default --traces of a sweep stored on a cluster
 SESSION_DEFAULTS = {
-    # The tallies are small, so a task should not open a file for each of 200 partitions.
+    # The shuffled data is small, so do not let each task open a file for each of 200 partitions.
     "spark.shuffle.sort.bypassMergeThreshold": "0",
     # Given more than 32 files, Spark would run a task for each just to find its size.
     "spark.sql.sources.parallelPartitionDiscovery.threshold": "1000000",
@@ -177,7 +177,8 @@ def sweep_report(
     if obstacle:
         report.warn(f"note: the page lists a trace instead of drawing it: {obstacle}")
     for row in summary.errors:
-        # Name a failed job by its parameters or else its origin, without repeating that prefix.
+        # Name a failed job by its parameters, or else its origin. Strip that name from the error's
+        # text.
         place = row.get("label") or row["place"]
         if isinstance(summary, HuntSummary):
             place += f", seed {row['seed']}"
@@ -249,7 +250,8 @@ def example_text(summary: Summary, row: Row) -> str:
         where = combination_name(row)
     steps = plural(row["steps" if isinstance(summary, ScopeSummary) else "length"], "step")
     text = f"{row['property']} is violated in {steps} ({where})"
-    # The stored text may state what should hold or what went wrong, so it is only quoted.
+    # Quote the failed check without comment: its text may say either what should hold or what went
+    # wrong.
     check = display_text(row["conjunct"])
     is_its_name = check.replace("_", " ") == row["property"].replace("_", " ")
     return text if is_its_name else f'{text}, at the check "{check}"'
@@ -335,7 +337,7 @@ def run_queries(
                 verdict = judge_sweep(store, gate)
                 passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
                 return summarize(store, set_status, passing), verdict
-            # The summary comes first, since its reader explains a damaged file better.
+            # Summarize before judging, since `summarize` gives the better error for a damaged file.
             summary = summarize(store, set_status)
             verdict = judge_sweep(store, gate)
             # By default, the page and JSON only count warnings. Spell out OTHER_PROTOCOL: it means
@@ -394,7 +396,9 @@ def write_page(
 
 
 def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
-    """Yield what a page says about --strict and --accept, if either was given."""
+    """Yield the HTML report's sentences on whether the sweep passes, if --strict or --accept was
+    given.
+    """
     if verdict.gate.is_strict or verdict.gate.accept:
         answer = "It passes --strict" if verdict.passes_strict else "It does not pass --strict"
         why = "; ".join(verdict.reasons)

@@ -190,8 +190,8 @@ def make_plan(question: Sweep) -> SweepPlan:
         return limit.run(partial(scenario_plan, question)).at_losses(losses)
     with report.redirect_model_output():
         plan = plan_of(question)
-    # Warn that random runs may start only after hours. A lower default of --max-states would avoid
-    # that, but would leave some models undecided.
+    # Warn that random runs may start only after hours of exhaustive search. A lower default of
+    # --max-states would avoid that, but would leave some models undecided.
     note = plan.execute.late_start_note if isinstance(plan.execute, NetworkChecker) else ""
     if note and plan.limits.seeds and "max_states" not in question.asked.given:
         report.warn(note.format(max_states=plan.limits.max_states))
@@ -206,7 +206,8 @@ def scenario_plan(question: ScenarioSweep) -> SweepPlan:
     from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
 
     axes = axes_of(question)
-    # A variant may have more properties, which planning checks once it has loaded the file.
+    # Validate --property now, unless a variant may define more properties. Planning validates those
+    # after loading its file.
     if not any(is_variant_file(str(name)) for name in axes.protocols):
         for name in question.selected:
             require_choice("--property", name, tuple(PROPERTIES))
@@ -223,12 +224,12 @@ def scenario_plan(question: ScenarioSweep) -> SweepPlan:
         # only after a failure or an interrupt.
         if question.enumerate and (code := run_enumeration(enumerate_all, question)) is not None:
             if is_out_of_time():
-                raise KeyboardInterrupt  # for the time limit to catch
+                raise KeyboardInterrupt  # the time limit's handler catches this
             sys.exit(code)
         yield from enumerated
 
     asked = manifest_options(question)
-    # In these cases `print_warnings` shows the warnings, so planning need not.
+    # `has_gate` tells planning not to print warnings, since `print_warnings` will.
     has_gate = bool(question.strict or question.accept) or question.json != "-"
     return plan_scenarios(sources(), axes, limits_of(question), asked, has_gate=has_gate)
 
@@ -248,7 +249,7 @@ def generated_sources(question: ScenarioSweep, axes: Axes) -> Iterator[Source]:
     protocols = [split_protocol(name or "mft-pubsub")[0] for name in axes.protocols]
     if generation.repeats_old_seed(["seed"], {*GENERATION_BOUNDS} - {"brokers", "subscribers"}):
         require_small_sizes(question)
-        # That generator takes the upper ends of the ranges, but at least two brokers and one
+        # The generator of release 0.2.0 takes only maximum sizes, and needs two brokers and one
         # subscriber.
         brokers = max(2, question.brokers[-1])
         limits = GenerationLimits(count, brokers, max(1, question.subscribers[-1]))

@@ -146,7 +146,7 @@ def print_unreached(verdict: SweepVerdict) -> None:
 
 
 def room(most: int = MAX_PRINTED_ROWS) -> int:
-    """Return how many examples of a list to print."""
+    """Return how many entries of a list to print: `most` with -v, and otherwise MAX_BRIEF."""
     return most if report.is_verbose() else MAX_BRIEF
 
 
@@ -347,7 +347,9 @@ def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
 
 
 def print_parameters(summary: GridSummary) -> None:
-    """Print a table for each varied parameter, unless it would repeat the combinations."""
+    """Print the verdicts by value of each varied parameter, unless each value has just one
+    combination.
+    """
     combinations = len(summary.combinations)
     for name, values in overview.counts_by_parameter(summary).items():
         # The parameter must have several values, and some value must occur more than once.
@@ -560,11 +562,13 @@ def print_hunt_tables(summary: HuntSummary) -> None:
     if isinstance(summary, MatrixSummary):
         print_matrix(summary.table)
         return
-    # With --regressions, most rows would count failures that the user has not asked about.
+    # With --regressions, shorten the table: most rows count failures that the user has not asked
+    # about.
     print_failing_seeds(summary, room() if summary.asked.get("regressions") else None)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
         for blame, title, group in hunt_overview.cause_groups(hunt, causes):
-            # Without -v, leave causes that were compared with a base protocol to the closing block.
+            # The closing block covers causes that were compared with the unchanged protocol, so
+            # print them only with -v.
             if blame is None or report.is_verbose():
                 (print_cause_extents if blame == "own" else print_cause_names)(title, group)
 

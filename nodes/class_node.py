@@ -47,7 +47,7 @@ NO_EXCEPTION = "no_exception"  # the built-in property that no handler raises
 CONSTRUCTION = ("__init__", "restart")
 WITHOUT_EFFECTS = frozenset({*CONSTRUCTION, *QUERIES})
 HANDLER_NAMES = frozenset(HANDLERS)
-# Timers matter only to a class with `timeout`, and `act` only to one with `actions`.
+# For `has_handler`: a class has timers if it defines `timeout`, and acts if it defines `actions`.
 DECIDING_METHODS = {"timers": "timeout", "act": "actions"}
 SUSPENDED_BODIES = (GeneratorType, CoroutineType, AsyncGeneratorType)
 NOT_IN_HANDLER = "{}() is for handlers; __init__, timers() and properties cannot use it"
@@ -90,7 +90,9 @@ class Node(Handlers):
         return allocate, (type(self),), self.__getstate__()  # `copy` must not call __new__
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
-        """Show the attributes in IPython. A `__repr__` would change what handlers compute."""
+        """Show the attributes in IPython. A `__repr__` is avoided, since handlers would see it
+        too.
+        """
         if type(self).__repr__ is not object.__repr__:
             printer.text(repr(self))
             return
@@ -143,7 +145,8 @@ class Node(Handlers):
         if not has_method(type(self), "timeout"):
             effects.refuse("sets a timer, but there is no method `timeout`")
         effects.timers[name] = tuple(seconds) if isinstance(seconds, list) else seconds
-        # A timer that is already running, perhaps because `timers()` lists it, needs a reset.
+        # Reset the deadline if the timer may be running already, which includes any timer that
+        # `timers()` may list.
         may_be_listed = hasattr(type(self), "timers") and effects.event not in CONSTRUCTION
         if name in effects.running or may_be_listed:
             reset = ResetTimer(name)
@@ -154,7 +157,7 @@ class Node(Handlers):
         """Stop a timer that `set_timer` started. Does nothing if it is not running."""
         effects = handler_effects("cancel_timer", CONSTRUCTION)
         effects.timers.pop(name, None)
-        # A later handler in this step may set the timer again, and must get a fresh deadline.
+        # Reset the old deadline, since a later handler in this step may set the timer again.
         if name in effects.running and not hasattr(type(self), "timers"):
             effects.sends.append(ResetTimer(name))
 
@@ -407,7 +410,7 @@ def initialize(
     # A crash loses all attributes and timers. The durable attributes are put back below.
     vars(node).clear()
     vars(node)["name"] = effects.name
-    # A slot hides `vars(node)["name"]`.
+    # A `__slots__` entry called "name" would hide `vars(node)["name"]`, so set it too.
     if isinstance(getattr(kind, "name", None), MemberDescriptorType):
         object.__setattr__(node, "name", effects.name)
     effects.timers.clear()
@@ -453,7 +456,7 @@ def run_handler(effects: Effects, node: Node, call: HandlerCall, arguments: Sequ
 def original(effects: Effects, node: Node, action: Any) -> Any:
     """Return the object in `actions()` of which `action` is a copy.
 
-    A mutable action may be a part of the node, such as one of its jobs, which `act` then changes.
+    `act` needs the original, since it may change an action that is part of the node, such as a job.
     If several listed actions are equal, picking one is a nondeterministic choice.
     """
     packed = effects.pack(action)
@@ -473,7 +476,9 @@ def call_query(effects: Effects, node: Node, query: str) -> Iterable[Any]:
 
 
 def list_query(effects: Effects, node: Node, query: str) -> list[Any]:
-    """Return the node's packed "actions", or all its "timers" as (name, seconds) pairs."""
+    """Answer `query`: list the node's "actions" as snapshots, or its "timers" as (name,
+    seconds).
+    """
     result = call_query(effects, node, query)
     if not (items := take_bounded(result, f"{query}()", "items")) and not effects.timers:
         return items
@@ -486,7 +491,9 @@ def list_query(effects: Effects, node: Node, query: str) -> list[Any]:
 
 
 def is_record(node: Any) -> bool:
-    """Return whether a frozen node is a dataclass or a tuple subclass, which `copy` duplicates."""
+    """Return whether `node` is an instance of a tuple subclass, or of a dataclass that is no
+    `Node`.
+    """
     if isinstance(node, tuple):
         return type(node) is not tuple
     return is_dataclass(node) and not isinstance(node, Node)

@@ -18,7 +18,8 @@ from .errors import ModelError
 from .support.per_thread import PerThread
 
 COUNTING = PerThread[Any]()  # the `Ledger` of the running search, whose module imports this one
-# Names a class attribute that maps each field set by `counter` in the class body to its family.
+# The name of a class attribute: a dict from each field that the class body sets with `counter` to
+# that call's `of=` argument.
 COUNTER_FIELDS = "__counters__"
 CALLS = count()  # advanced by each call of `counter`, to detect that a model uses it
 # The family (`of=`) of each `counter` call that returned a plain int, by file, code and offset.
@@ -26,7 +27,9 @@ EARLY_CALLS: dict[tuple[str, CodeType, int], str] = {}
 
 
 class Symbolic:
-    """The base class of `Number`. A state stores an instance by name, like an enum member."""
+    """The base class of `Number`, the symbolic counter. A state stores an instance by its
+    `_symbol`.
+    """
 
     __slots__ = ("_symbol",)
     _symbol: str

@@ -161,7 +161,7 @@ def asyncio_callbacks(kind: type) -> list[str]:
         return [*entry_points]
     protocols = (base for base in kind.__mro__ if base.__module__ == "asyncio.protocols")
     names = (name for base in protocols for name in vars(base) if not name.startswith("_"))
-    # Send buffers never fill, so flow control is not reached in any model.
+    # Omit `pause_writing` and `resume_writing`, since simulated send buffers never fill.
     return [name for name in names if not name.endswith("_writing")]
 
 
@@ -263,8 +263,8 @@ class CallSearch:
     def visit_constructor(self, function: FunctionType) -> None:
         """Queue the values that a constructor may store for handlers to use.
 
-        Functions that the constructor merely calls are skipped, since no handler calls them that
-        way.
+        Functions that the constructor merely calls are skipped, since that does not let a handler
+        reach them.
         """
         names = code_names(function.__code__)
         namespace = function.__globals__

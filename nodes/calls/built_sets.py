@@ -27,13 +27,13 @@ T = TypeVar("T")
 
 
 class BuiltOrders:
-    """A choice of one iteration order for each built set, used in every run of one call.
+    """A choice of one iteration order for each set that a handler call builds.
 
-    `choices` has the index of each set's order, in the sequence in which the sets are first met.
-    Further sets get `default`. If `choices` is None, the sets keep the interpreter's orders.
+    `choices` lists each set's order by index, starting with the first set met. Further sets get
+    order number `default`. If `choices` is None, the sets keep the interpreter's orders.
 
-    Unless `doubts_all` is set, equal sets are assumed to share one order, and a set of numbers to
-    have the same order in every process. Both mostly hold, and a model may rely on them.
+    Equal sets are assumed to share one order, and a set of numbers to have the same order in every
+    process. Both mostly hold, and a model may rely on them. `doubts_all` drops both assumptions.
     """
 
     def __init__(
@@ -47,7 +47,7 @@ class BuiltOrders:
         self.choices = choices
         self.default = default
         self.doubts_all = doubts_all
-        self.runs = 0  # the call runs once per sequence of its other choices
+        self.runs = 0  # counts the call's runs: one per sequence of its other choices
         self.has_assumed = False  # whether `doubts_all` would make a difference
         self.loops: set[tuple[str, Usage, int]] = set()  # each loop's place, usage and set size
         self.widths: list[int] = []  # the number of orders of each set
@@ -77,7 +77,9 @@ class BuiltOrders:
     def ordered(
         self, source: Any, members: list[Any], usage: Usage, frame: FrameType
     ) -> list[Any] | None:
-        """Record an iteration whose order may matter. Return the members in order, or None."""
+        """Record a loop whose order may matter. Return the reordered members, or None for no
+        change.
+        """
         self.loops.add((place_of(frame), usage, len(members)))
         if self.choices is None:
             return None
@@ -135,7 +137,9 @@ def nth_order(size: int, number: int) -> Sequence[int]:
 
 
 def sampled_order(size: int, number: int) -> tuple[int, ...]:
-    """Return the sorted order for 0, its reverse for 1, and its rotations up to `size`."""
+    """Return a permutation of `range(size)`: sorted for `number` 0, reversed for 1, else
+    rotated.
+    """
     ranks = tuple(range(size))
     start = max(number - 1, 0)
     return ranks[::-1] if number == 1 else ranks[start:] + ranks[:start]

@@ -67,7 +67,8 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
     may_mutate = guards is None or guards.add_input(encoding)
     guard = MutationGuard(node, arguments) if may_mutate else None
     known_objects = len(referents)  # the objects seen so far that compare by address
-    # If the input has sets, built sets can be told from them only in a run on views.
+    # If the input has sets, track built sets only in the later runs on views. This first run cannot
+    # tell a built set from one of the input's.
     has_sets = SET in encoding
     seen = BuiltOrders(identity) if guards is not None and guards.explores_built_sets else None
     try:
@@ -76,12 +77,13 @@ def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> 
         except HandlerError:
             if guard is not None:
                 guard.verify(where)
-            if has_sets:  # raise the same exception under every hash seed
+            if has_sets:  # rerun in fixed orders, so that the error ignores the hash seed
                 try_orders(call_on_views(where, node, seen))
             raise
         if guard is not None:
             guard.verify(where)
-        # A second call tests determinism. A new lambda or sentinel would differ on each call.
+        # Decide whether to test determinism with a second call. Always do so if the outcomes hold a
+        # new object such as a lambda, since each call may create a different one.
         repeats = (
             guards is None or guards.should_repeat() or has_new_objects(outcomes, known_objects)
         )
@@ -159,7 +161,8 @@ def require_repeatable(where: HandlerCall, first: list[Outcome], second: list[Ou
     """Raise ModelError unless two calls of the same handler had the same outcomes."""
     if is_copy((*first,), (*second,)) or [*map(outcome_key, first)] == [*map(outcome_key, second)]:
         return
-    # Outcomes that print alike, or with an address, point to an object made during the call.
+    # If unequal outcomes print alike, or show an address, the likely cause is an object that the
+    # call created.
     if format_outcomes(first) == format_outcomes(second) or " at 0x" in format_outcomes(first):
         raise ModelError(
             f"{where} returns a different object on each call, in {format_outcomes(first)};"
@@ -193,13 +196,11 @@ def outcomes_in_any_order(
 ) -> list[Outcome]:
     """Run the handler call `where` in all orders of its input's sets, and merge the outcomes.
 
-    `native` has the outcomes under the interpreter's own order. If no order has to be chosen,
-    `should_compare` asks to compare the repeated call with `native`, as a test of determinism.
+    Outcomes that differ only in an unobservable order of their sends count as one (see
+    `SendOrder`). Raises ModelError if the set order matters but cannot be turned into alternatives.
 
-    Outcomes that differ only in an unobservable order of their sends count as one. With
-    `is_strict`, the order of sends to different receivers also counts; see `SendOrder`.
-
-    Raises ModelError if the order matters but cannot be turned into alternatives.
+    `native` has the outcomes under the interpreter's own order. If there is only one order to try,
+    `should_compare` tests determinism by comparing its outcomes with `native`.
     """
 
     def keyed(outcomes: list[Outcome], is_strict: bool) -> dict[str, Outcome]:

@@ -18,7 +18,7 @@ from roamcheck.nodes.values.sets import MAX_PERMUTED
 from .built_sets import BuiltOrders
 
 T = TypeVar("T")
-MAX_COMBINATIONS = 150  # of the orders in one call: enough for sets of four and three members
+MAX_COMBINATIONS = 150  # of set orders per call; a set of four and a set of three give 144
 # A call runs once per sequence of its other choices, such as `choose`, and each combination of
 # orders repeats all those runs. If there are more runs than this, no combination is tried.
 MAX_OTHER_RUNS = 50
@@ -27,7 +27,7 @@ BROADCASTS = (Usage.BROADCAST, Usage.SENDING)
 
 
 class Reordering(Generic[T]):
-    """The results of one call under many orders. Raises what `call` does."""
+    """Runs `call` in many set orders and collects the results. Its exceptions propagate."""
 
     def __init__(
         self,
@@ -57,7 +57,9 @@ class Reordering(Generic[T]):
         return orders
 
     def try_orders(self) -> bool:
-        """Run the call in every combination of orders and return True, or else in a sample."""
+        """Run the call in all combinations of set orders, or a sample. Return False for a
+        sample.
+        """
         first = self.run()
         # Loops that only send need no more orders if a reversal and a rotation change nothing.
         if prod(first.widths) > 2 and self.only_broadcasts():
@@ -114,7 +116,7 @@ def in_built_orders(
     varies = len(tried.answers) > 1
     if varies and (not may_branch or frozenset() in tried.answers):
         return given_up
-    # The interpreter's result may be missing only if the orders were sampled. Otherwise our
+    # The results in `native` should recur, unless the orders were only sampled. Otherwise our
     # iterator itself changed the behaviour, as when the set changes during the loop.
     lost = [result for result in native if key(result) not in tried.results]
     is_sample = varies and not tried.is_complete
@@ -129,8 +131,8 @@ def in_built_orders(
             return Reordered(results, places, set())
     if is_sample or not widest.answers <= tried.answers:
         return Reordered(results, {place for place, _, _ in widest.loops | seen.loops}, set())
-    # Report only unrecognized loops. If order affects an aggregate or a broadcast, a sample shows
-    # it.
+    # If orders were only sampled, warn only of loops of an unknown kind. For an aggregate such as
+    # `max`, or a broadcast, the sample would have shown any effect of order.
     unknown = {place for place, usage, _ in widest.loops if usage is Usage.UNKNOWN}
     return Reordered(results, set(), set() if widest.is_complete else unknown)
 

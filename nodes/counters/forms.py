@@ -1,7 +1,8 @@
 """Renumber the sequence numbers in a state to a *normal form*, so that states are finitely many.
 
-A form keeps the numbers' order, and distances below `gap`. A larger distance is *open*: it means
-"at least `gap`", and starts a new *level*. A *point* is (family of numbers, level, least value).
+A normal form keeps the numbers' order, and distances below `gap`. Any other distance is *open*: it
+only means "at least `gap`". Open distances split the numbers into groups, called *levels*. Each
+number is given as a *point*: (family of comparable numbers, level, least possible value).
 
 With a gap of 2, the numbers 7, 8 and 15 become 0 and 1 on level 1, and 3 on level 2. If a step then
 adds one to the 8, the open distance shrinks. It may now be exactly 1, or still at least 2, so the
@@ -62,7 +63,10 @@ def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]
 
 
 def gaps(least: int, is_open: bool, resolution: Resolution) -> Iterator[tuple[int, int]]:
-    """Yield each (rise in level, least size) that a distance may have in a normal form."""
+    """Yield each way to represent the distance between two neighbouring numbers in a normal form.
+
+    Each is (0, exact distance) or (1, least distance), where 1 starts a new level.
+    """
     gap, modulus = resolution.gap, resolution.modulus
     if least < gap and not is_open:
         yield 0, least

@@ -25,19 +25,23 @@ from .number import Number, number_at
 from .watching import OperandWatch, holds_probe, is_generated, may_tell_types
 
 T = TypeVar("T")
-# The finest resolution allowed. Each part multiplies the states, so more would hardly finish.
+# The finest resolution allowed. Each of these limits multiplies the number of states, so a search
+# with higher limits would hardly finish.
 MAX_GAP = 64
 MAX_MODULUS = 256
 MAX_FLOOR = 2048
 # Lower limits for refinements that are only guessed, and may not help at all.
 MAX_GUESSED_GAP = 8
 MAX_GUESSED_MODULUS = 4
-# How often one line may raise the floor. Beyond that, its "constant" must be a growing plain int.
+# How often one source line may raise `Resolution.floor` by comparing a counter with a constant.
+# After that, the "constant" is taken to be a plain int that keeps growing, and is refused.
 MAX_RISES = 6
 
 
 class Watched(IntEnum):
-    """What is traced for hidden uses of counters. Tracing is slow, so it starts only if needed."""
+    """Which hidden uses of counters, such as `type(n)`, are traced. Slow tracing starts on
+    demand.
+    """
 
     NOTHING = 0
     TYPES = 1
@@ -45,8 +49,8 @@ class Watched(IntEnum):
 
 
 class Resolution(NamedTuple):
-    gap: int = 1  # smaller gaps are exact; any other is "at least this"
-    modulus: int = 1  # residues are exact
+    gap: int = 1  # smaller distances between counters are exact; others mean "at least `gap`"
+    modulus: int = 1  # the remainder of a counter modulo this number is exact
     floor: int | None = None  # numbers up to it are exact; None if no constant is ever compared
     watched: Watched = Watched.NOTHING
 
@@ -66,17 +70,17 @@ class Ledger:
         self.earlier_rises = [*rises]  # the places that have raised the floor, once per search
         self.rises: set[str] = set()
         self.is_running = False  # whether the protocol's code is running, not the checker's
-        self.texts: list[str] = []  # refusals for formatting, dropped if the property fails
-        self.scanned: dict[object, int] = {}  # by `Scan`, its size at the last look
+        self.texts: list[str] = []  # refusals for formatting a counter; void if a property fails
+        self.scanned: dict[object, int] = {}  # the size of each `Scan` when last inspected
         self.watch = OperandWatch(self.refuse, self.has.watched is Watched.TABLES)
 
     @property
     def is_exact(self) -> bool:
-        """Whether every answer so far is right for all real values."""
+        """Whether every operation on counters so far gave the result that real ints would give."""
         return self.needs == self.has and not self.refused
 
     def refined(self) -> Ledger:
-        """Return the ledger for a search that has what this one needs."""
+        """Return a new ledger whose resolution meets the needs recorded in this one."""
         return Ledger(self.needs, [*self.earlier_rises, *self.rises])
 
     def sharpened(self) -> Ledger | None:
@@ -99,7 +103,9 @@ class Ledger:
     # ---- calls of the protocol's code ------------------------------------------------------------
 
     def run(self, function: Callable[..., T], *arguments: Any) -> T:
-        """Call a handler, a move or a property."""
+        """Call a handler, a move or a property, and record the needs and refusals that it
+        causes.
+        """
         outer = self.is_running, self.texts
         self.is_running = True
         self.texts = []
@@ -167,7 +173,10 @@ class Ledger:
             self.needs = self.needs._replace(gap=gap)
 
     def need_exact_distance(self, what: str) -> None:
-        """Request a wider exact gap, as the distance may be bounded, or else refuse the use."""
+        """Handle code that needs the exact distance between two counters.
+
+        Request a larger `gap`, in case the distance is bounded. From MAX_GUESSED_GAP on, refuse.
+        """
         if self.has.gap < MAX_GUESSED_GAP:
             self.need_gap(1)
         else:

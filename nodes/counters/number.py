@@ -32,9 +32,9 @@ TABLE_BUILDERS = (".thawing", ".rewriting", ".sets", ".set_orders")
 
 
 class Formula(NamedTuple):
-    """Stands for `known + slack[plus] - slack[minus]`.
+    """The value of a Number: `known + slack[plus] - slack[minus]`, for levels `plus` and `minus`.
 
-    A counter has only `plus`, its negation only `minus`, and a *distance* has both.
+    A counter has only `plus`, its negation only `minus`, and the difference of two has both.
     """
 
     family: str
@@ -72,7 +72,8 @@ class Number(Symbolic):
         ledger = COUNTING.value
         if ledger is not None and ledger.is_running:
             return compare(operator.eq, self, other)
-        # The checker compares values of different states, whose slacks are unrelated.
+        # Here the checker is comparing, perhaps across states, whose slacks are unrelated. So this
+        # Number can equal only a plain value, and only if it has no slack.
         is_comparable = type(other) is not Number and not self._formula.is_open
         return is_comparable and self._formula.known == other
 
@@ -193,7 +194,7 @@ class Number(Symbolic):
         return getattr(value_of(self, f"uses .{name} of"), name)
 
 
-NUMBERS: dict[tuple[Any, ...], Number] = {}  # one per formula, since frozen states use its address
+NUMBERS: dict[tuple[Any, ...], Number] = {}  # interned, since states identify a Number by address
 BY_SYMBOL: dict[str, Number] = {}
 SCALARS.add(Number)  # `sorted` of a set of counters does not depend on the set's order
 encoders[Number] = operator.attrgetter("_symbol")
@@ -323,7 +324,8 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
     if (ledger := COUNTING.value) is None:
         return
     plus, minus = uncancelled((a.plus, b.minus), (a.minus, b.plus))
-    # Widening the gap below a level adds to the slack of that level, and of all above it.
+    # Each slope is the change in `a - b` if the slack of one level, and so of all higher levels,
+    # grows by 1. The signs show whether `a - b` is unbounded above or below.
     slopes = [
         sum(map(level.__le__, plus)) - sum(map(level.__le__, minus))
         for level in filter(None, plus + minus)
@@ -338,7 +340,8 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
     constant = b.known if a.is_open else a.known
     floor = ledger.has.floor
     if floor is None and (not is_relative or 0 in plus + minus):
-        # The floor is the bound up to which values are exact. Without one, sizes are unknown.
+        # The test needs absolute values, not just distances. Those are kept only up to the
+        # resolution's `floor`, so request a floor.
         ledger.need_floor(0, constant)
     elif is_decided:
         return
@@ -352,7 +355,7 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
 
 
 def define_inexact(name: str, operation: Callable[..., Any], what: str) -> None:
-    """Add an operator to Number that needs exact operands, so open ones are reported."""
+    """Add an operator to Number that needs exact values. It reports open operands to the ledger."""
     if f"__{name}__" not in vars(Number):
         setattr(Number, f"__{name}__", lambda *operands: computed(operation, what, *operands))
     setattr(Number, f"__r{name}__", lambda right, left: computed(operation, what, left, right))

@@ -35,7 +35,7 @@ def members(value: Any) -> Sequence[Any] | None:
     """Return what iterating over a value would give, or None if that cannot be known ahead."""
     kind = type(value)
     if kind is range:
-        return [*value[:1], *value[-1:]]  # if any comparison is uncertain, one with an end is
+        return [*value[:1], *value[-1:]]  # the two ends reveal any uncertain comparison
     for base in COLLECTIONS:
         if issubclass(kind, base):
             return [*base.__iter__(value)]

@@ -40,7 +40,8 @@ PROBES = {
     for probe in (type, id, hash, dir, sys.getsizeof, operator.is_, operator.is_not)
 }
 INT_OPERATORS = {*vars(int)} & {*vars(Number)} - {"__doc__", "__repr__"}  # as in `(5).__lt__(n)`
-ENCODERS = {"dump", "dumps", "iterencode", "JSONEncoder", "numpy"}  # with a fallback for any object
+# These may encode a Number through a fallback for unknown objects, without raising an error.
+ENCODERS = {"dump", "dumps", "iterencode", "JSONEncoder", "numpy"}
 SUSPECT_NAMES = {*INT_OPERATORS, *ENCODERS, "__ne__", "builtins", "getsizeof", "is_", "is_not"}
 # Modules whose C code treats all objects alike, or uses only their special methods.
 GENERIC_MODULES = {"builtins", "operator", "collections", "itertools", "functools", "heapq"}
@@ -66,7 +67,11 @@ def is_generated(code: CodeType) -> bool:
 
 @lru_cache(4096)
 def may_tell_types(code: CodeType) -> bool:
-    """Return whether code names a probe, has an `is`, or could catch the TypeError of C code."""
+    """Return whether code may tell a Number from an int.
+
+    It may if it names a probe, uses `is`, or could catch the TypeError with which C code rejects a
+    Number.
+    """
     if is_generated(code):
         return False
     for previous, op in pairwise(get_instructions(code)):
@@ -106,7 +111,7 @@ class OperandWatch:
             if sys.gettrace() is not tracer:
                 self.refuse(UNWATCHED)
             sys.settrace(previous)
-            while self.caches:  # a Number means something else in the next call
+            while self.caches:  # clear cached results: a Number's meaning changes between calls
                 self.caches.pop().cache_clear()
 
     def trace_call(self, frame: FrameType, event: str, _: object) -> Any:
@@ -128,7 +133,8 @@ class OperandWatch:
             return None
         if "_tuple_new" in frame.f_globals:  # the constructor of a named tuple
             return None
-        # The standard library probes for its own bookkeeping, as `deepcopy` does.
+        # Allow probes in `__hash__`, and in the standard library, which uses them for its own
+        # bookkeeping, as `deepcopy` does.
         may_probe = not origin.is_checked or frame.f_code.co_name == "__hash__"
         return operand_tracer(frame.f_code, self.wanted, partial(self.observe, may_probe))
 

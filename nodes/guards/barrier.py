@@ -19,7 +19,7 @@ import os
 import signal
 import sys
 import threading
-from _thread import get_ident  # a step replaces that of `threading`
+from _thread import get_ident  # `threading.get_ident` may be patched during a step
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
@@ -61,10 +61,10 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-# Whatever the checker calls is under test, unless it is known to work for the checker. So a module
-# or a library that is missing from these lists causes a refusal, and never harm.
+# Code that the checker calls counts as under test, unless the lists below say that it works for the
+# checker. So an omission from the lists can cause a needless refusal, but never harm.
 #
-# Only these parts of the checker use files, threads or processes themselves.
+# These are the only parts of the checker that use files, threads or processes themselves.
 IO_MODULES = (
     "roamcheck.app",
     *(f"roamcheck.checker.{name}" for name in ("loader", "recordings", "targets")),
@@ -89,11 +89,11 @@ MODEL_PACKAGES = (
     "roamcheck.checker.papers.variants.linking",
     "roamcheck.checker.papers.variants.supervision",
 )
-# Of the caller's own code, the checker trusts `as_callback`, signal handlers, log handlers, and
-# these methods of the standard streams.
+# The methods of stdout and stderr that may do I/O even if the user wrote them. So may signal
+# handlers, log handlers and functions wrapped by `as_callback`.
 STREAM_METHODS = ("write", "flush")
-# An import writes bytecode, and a library may fill a cache or probe the machine as it loads. Only
-# what a user's own module does at its top level is under test.
+# The import system may do I/O: it writes bytecode, and a library may fill a cache or probe the
+# machine as it loads. Only the top-level code of a user's own module stays under test.
 IMPORTERS = ("_frozen_importlib", "importlib._bootstrap")
 # Debuggers, and `platform`, which runs commands to describe the machine.
 EXEMPT_MODULES = ("bdb.", "pydevd", "platform.")
@@ -158,7 +158,8 @@ class ThisThread(threading.local):
 
 THIS_THREAD = ThisThread()
 BLOCKS: list[Block] = []  # of all threads
-# Set once the host may have opened a library with ctypes, which the checker itself imports too.
+# Set once the host program may have opened a library with ctypes. That ctypes is imported does not
+# show this, since the checker imports it too.
 HOST_USES_CTYPES = threading.Event()
 LOCK = threading.RLock()
 LOWERING = ExitStack()  # undoes what the first of the blocks has installed
@@ -224,14 +225,15 @@ def unexamined() -> Iterator[None]:
 
 
 def as_callback(function: Callable[[T], None] | None) -> Callable[[T], None] | None:
-    """Let the caller's own function, such as `progress`, write a report during a check."""
+    """Wrap a callback, such as `progress`, so that the barrier lets it do I/O during a check."""
     return None if function is None else uncontained()(function)
 
 
 def keep_finalizable(reachable: Mapping[int, object]) -> None:
-    """Leak the check's leftover objects that have a user's `__del__`, which would run unguarded.
+    """Keep alive for ever the objects made during the check that have a user's `__del__`.
 
-    `reachable` has, by address, the classes and objects that the model had before the check.
+    Otherwise `__del__` could run after the barrier is removed. `reachable` has, by address, the
+    classes and objects that the model had before the check.
     """
     classes = (value for value in reachable.values() if issubclass(type(value), type))
     kinds = {kind for kind in classes if stored_attribute(kind, "__del__") and is_user_code(kind)}
@@ -265,7 +267,8 @@ def raise_barrier() -> None:
     note_collection = partial(getattr, CollectionPhases())
     gc.callbacks.append(note_collection)
     LOWERING.callback(gc.callbacks.remove, note_collection)
-    # Filter log records early: a handler that rotates files or has a thread cannot stop halfway.
+    # Drop log records before they reach a handler that writes. A handler that rotates files or has
+    # a thread cannot safely be stopped halfway.
     for logger in (logging.root, *logging.root.manager.loggerDict.values()):
         for handler in getattr(logger, "handlers", ()):
             if is_writing_handler(handler):
@@ -371,7 +374,10 @@ def running_threads() -> set[str]:
 
 
 def on_c_thread(function: str, library: str, is_new: bool) -> bool:
-    """Return whether a library's own thread, which may work for the model, may use a socket."""
+    """Return whether to allow a socket call by a C library's thread, and record any refusal.
+
+    A refusal is an error if the thread began during the check (`is_new`), or else a warning.
+    """
     block = current_block()
     name = C_CALLS[function]
     if block is None or name in block.harmless:
@@ -598,12 +604,13 @@ def code_of(handler: object) -> CodeType | None:
 
 
 def find_caller(frame: FrameType | None) -> Caller:
-    """Return the nearest line under test and, if a library owns it, the user's calling line."""
+    """Return the line under test that led to `frame`. For a library's line, add the user's too."""
     standard = None  # the function of the standard library that the line calls
     places: list[str] = []
     namespace = None
     while frame is not None and frame.f_code.co_qualname != "Handle._run":
-        # Classify a module only when it changes: every random draw of a `Program` gets here.
+        # Call `origin_of` only when the module changes. Speed matters, since this runs for every
+        # random draw of a `Program`.
         if frame.f_globals is not namespace:
             namespace = frame.f_globals
             origin = origin_of(namespace)

@@ -104,7 +104,8 @@ def library_call(frame: FrameType) -> LibraryCall | None:
             with suppress(LookupError, SyntaxError, ValueError):  # the source may be missing
                 return written_call(each)._replace(is_awaited=is_coroutine(entry))
             break
-        # This is a task of the library, such as a pool's worker. Stubbing it would starve the pool.
+        # The stack ends at the event loop, so this is the library's own task, such as a pool's
+        # worker. Suggest no stub for it, since that would starve the pool.
         if each.f_code.co_qualname == "Handle._run":
             return None
         if origin is Origin.LIBRARY:

@@ -46,12 +46,12 @@ if native.is_built():
     from roamcheck.native import extension
 
 T = TypeVar("T")
-# Code that looks pure is still watched on the first calls and then at intervals, in case it reaches
-# more than it names.
+# Code that looks pure still runs under the profile hook on this many first calls, and then at
+# intervals, in case it reaches code that the static scan missed.
 FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
-# A call that reads a clock or draws a number is repeated at once, before its result can make the
-# search endless. A tossed coin survives this many repetitions once in 65,536 times.
+# A call that reads a clock or draws a random number is repeated this often at once, before varying
+# results can make the search endless. A coin toss passes all repetitions once in 65,536 times.
 REPETITIONS = 16
 REPEATED_READINGS = 64
 # Types of plain data. Code that changes such an object is clearly keeping state in a variable.
@@ -69,10 +69,10 @@ if native.is_built():
 
 
 class FunctionGuards(Guards):
-    """Guards the calls of the classes and functions in `roots`.
+    """Checks that calls of the classes and functions in `roots` are pure.
 
-    With `may_remember`, which is for properties, a change to any shared state gets a trial.
-    Otherwise a change to a variable, a plain container or an object of the user's is refused.
+    A change to a shared variable, a plain container or an object of the user's is an error. If
+    `may_remember` is set, as for properties, any change to shared state gets a trial instead.
     """
 
     external_advice = "use a timer or alternatives; if no result depends on it, add {}"
@@ -88,7 +88,7 @@ class FunctionGuards(Guards):
         self.may_remember = may_remember
         if may_remember:
             self.history_advice = HISTORY_ADVICE
-            self.import_time = None  # a property runs in no real process
+            self.import_time = None  # no warning of import-time values: properties are not deployed
         self.serials: set[str] = set()  # the serial numbers of objects seen by `add_input`
         self.sampled_sets: set[str] = set()  # the places at which set orders were left out
         self.deciding_sets: set[str] = set()  # where an order has changed a property's verdict
@@ -104,9 +104,10 @@ class FunctionGuards(Guards):
         return self.shared.traits.can_unfreeze
 
     def add_input(self, encoding: str) -> bool:
-        """Scan the classes, functions and standard objects in an encoded input (see `identity`).
+        """Start to watch the classes, functions and standard-library objects in a call's input.
 
-        Returns whether a run could change that input, or shared state that `compare` covers.
+        `encoding` is the input as `identity` encodes it. Returns whether the call could change that
+        input, or the shared state that is compared after every call.
         """
         if not has_only_serials(encoding, self.serials):
             serials = SERIAL.findall(encoding)
@@ -165,8 +166,7 @@ class FunctionGuards(Guards):
                 result = function(*arguments)
         finally:
             ACTIVE.value = outer
-            # Check after an exception too: the code may have caught our error, or failed because of
-            # it.
+            # Check after an exception too: the code may have caught our error, or failed due to it.
             if self.refusal or (compares and (shared.frequent or shared.deferred)):
                 self.after_call(where)
         has_read = readings < self.readings and readings < REPEATED_READINGS
@@ -224,8 +224,8 @@ class FunctionGuards(Guards):
         return module_origin(package) is Origin.LIBRARY and package not in own
 
     def verify(self, others: Collection[Guards] = ()) -> None:
-        # `frequent` objects were unchanged after the last call, and this code cannot change `inert`
-        # ones. So it is not to blame for a change in either.
+        # The `frequent` objects were unchanged after the last call, and this code cannot change the
+        # `inert` ones. So a change in either came from other code, and gets a trial, not an error.
         self.admit_all([*self.shared.frequent, *self.shared.inert])
         super().verify(others)
 
@@ -252,12 +252,13 @@ class FunctionGuards(Guards):
         return [(code, space) for code, space in ran if is_in_large_library(space)]
 
     def hidden_uses(self) -> list[CodedWarning]:
-        """Return the warnings about the environment, and about clocks that C code may call."""
+        """Return the warnings about `os.environ`, and about clocks that C code may call."""
         from .holes import ENVIRON, INDIRECT, find_holes  # slow to import
 
         if (progress := len(self.executed)) not in self.holes:
             kinds = ENVIRON.label, INDIRECT.label
-            # A property that names a node class leads to its handlers, which run with stubs.
+            # Exempt the functions that node classes stub. The scan reaches their handlers if a
+            # property names the class, but those handlers run with the stubs.
             classes = [v for v in self.shared.scan.visited.values() if issubclass(type(v), type)]
             stubs = [name for kind in classes if issubclass(kind, Node) for name in kind.stubs]
             exempt = {*self.shared.harmless, *self.trial.causes, *stubs}

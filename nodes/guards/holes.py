@@ -247,9 +247,10 @@ def describe(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
 
 
 def order_names(code: CodeType) -> set[str]:
-    """Return the names in some code that suggest sets or hashes.
+    """Return the names in `code` that suggest a use of sets or hashes.
 
-    Sets in `__init__` do not count: once stored in a node, they are iterated in every order.
+    `__hash__` is exempt. So is `__init__`, since the search tries every order of a set that is
+    stored in a node.
     """
     if code.co_name in ("__init__", "__hash__"):
         return set()

@@ -119,7 +119,9 @@ class Reader(ImportFlow):
         self.name_parts(value, module, f"{variable}.")
 
     def is_in_use(self, owner: Value, name: object, part: Value) -> bool:
-        """Return whether an attribute varies, in an object that the nodes can reach."""
+        """Return whether `owner` is reachable by nodes, and its attribute differs between
+        processes.
+        """
         whole = derived([part], with_objects=False)
         if not (whole.content or whole.order):
             return False
@@ -181,12 +183,16 @@ class Reader(ImportFlow):
 
     @override
     def truth(self, value: Value) -> None:
-        """Return None, so that every branch is taken: a handler may have changed a global."""
+        """Return None for "unknown", so that both branches are read: handlers may change
+        globals.
+        """
         return None
 
     @override
     def combine(self, values: Sequence[Value]) -> Value:
-        """Merge `values` without their attributes, which passing an object on does not read."""
+        """Merge `values`, ignoring their attributes, since passing an object on does not read
+        them.
+        """
         return derived(values, with_objects=False)
 
     @override
@@ -197,7 +203,9 @@ class Reader(ImportFlow):
 
     @override
     def branch(self, test: Value, blocks: Sequence[Sequence[ast.stmt]], scope: Scope) -> None:
-        """Run the branches, ignoring the order of `test`, which cannot affect its truth."""
+        """Interpret the branches, ignoring set order in `test`, since order cannot affect its
+        truth.
+        """
         super().branch(Value(content=test.content), blocks, scope)
 
     @override

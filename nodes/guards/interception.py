@@ -92,7 +92,8 @@ class Diversions:
         paths = {*self.paths, LOAD_EXTENSION}
         if any(name in sys.modules for name in LIBRARIES):
             paths.update(self.library_paths())
-        # Replacing a class hides its methods, so the reverse order handles the methods first.
+        # Reverse sorting puts a class's methods before the class. Once the class is replaced, its
+        # methods could no longer be found.
         for path in sorted(paths - self.installed, reverse=True):
             module, _, member = path.partition(":" if ":" in path else ".")
             *classes, name = member.split(".")
@@ -170,7 +171,8 @@ class Diversions:
         name = module.__name__
         if module not in self.loading:
             self.on_load(module)
-        # As NumPy loads, it warns about a C function that is replaced, and not diverted.
+        # Without our C extension, leave NumPy alone while it loads: it would warn that one of its C
+        # functions has been replaced.
         is_library = name.startswith(LIBRARIES if native.is_built() else "pyarrow")
         if module in self.loading or not (
             is_library or any(p.startswith(name) for p in self.paths)

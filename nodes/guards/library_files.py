@@ -148,13 +148,14 @@ def arrow_rules(owner: str, names: str, **test: Any) -> dict[str, Rule]:
 
 
 LIBRARY_FUNCTIONS = {
-    # Given a path, `tofile` calls `open`.
+    # This rule covers `tofile` on an open file. Given a path, it calls `open`, which has its own
+    # rule.
     **dict.fromkeys(
         TO_FILE, Rule("ndarray.tofile", Harm.FILE, lambda _, f, *__: writes_outside(f))
     ),
     **rules(Harm.FILE, ARRAY_CHANGES, "numpy.memmap.", applies=is_mapped_for_writing),
     OPEN_PATH: Rule("pyarrow.OSFile", Harm.FILE, may_write),
-    # Each reader and writer tries its file as a path first.
+    # Each pyarrow reader and writer first passes its file to this function, even if it is a stream.
     "pyarrow.lib:_stringify_path": Rule(
         "pyarrow.NativeFile.write", Harm.FILE, lambda file: is_real_stream(file) and may_write()
     ),

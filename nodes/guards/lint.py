@@ -52,7 +52,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .reachability import Scan
 
 LOOKUPS = frozenset({"getattr", "attrgetter", "methodcaller"})  # they take a name as a string
-ORDINARY_NAMES = ("stats", "state", "notes", "opener")  # like handlers' names, but no typos
+ORDINARY_NAMES = ("stats", "state", "notes", "opener")  # resemble handlers, but are no typos
 
 
 class LintProblem(NamedTuple):
@@ -176,7 +176,8 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
         if not missing and not fits and fits_method(kind, name, "start"):  # it takes only `self`
             continue
         if name not in mentions and not mentions.is_registered(name, vars(owner)[name]):
-            # A name in another style, such as `onLinkDown`, may be meant for another framework.
+            # Only warn of a name in another style, such as `onLinkDown`, since it may be meant for
+            # another framework.
             code = None if event in (*similar, stem) else Code.UNUSED_HANDLER
             yield LintProblem(
                 f"{method} is never called; did you mean {event}?", code, subject=method
@@ -355,7 +356,7 @@ def is_call(statement: ast.AST) -> bool:
 
 
 def only_answers(method: object, is_frozen: bool) -> bool:
-    """Return whether all that a method does is to return data, which no handler may do."""
+    """Return whether a method has no effects and only returns data, so that it is no handler."""
 
     def is_data(value: ast.expr) -> bool:
         match value:
@@ -404,7 +405,8 @@ def discarded_results(kind: type) -> Iterator[LintProblem]:
             owner = {"self": kind, "super()": kind.__mro__[1]}.get(receiver)
             method = getattr(owner, last, None) if owner else None
             if is_frozen and last in ("replace", "_replace", kind.__name__):
-                # `act` may be an ordinary method, and `_replace` need not be a NamedTuple's.
+                # Only warn for `act`, which may be an ordinary method, and for `_replace`, which
+                # need not be a NamedTuple's.
                 is_error = name in METHODS and last != "_replace"
                 yield LintProblem(
                     advice, None if is_error else Code.DISCARDED_RESULT, subject=prefix

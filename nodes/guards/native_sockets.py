@@ -20,7 +20,7 @@ import ctypes
 import errno
 import os
 import sys
-from _thread import get_native_id  # a step replaces that of `threading`
+from _thread import get_native_id  # the function in `threading` may be patched during a step
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from ctypes import CFUNCTYPE, c_int, c_long
@@ -54,8 +54,8 @@ from .outside import C_CALLS, C_LIBRARY
 # pyzmq, and Spark needs gRPC and pyarrow. `drivers.py` stops the model's use of these libraries
 # before any work reaches a thread.
 LEFT_ALONE = ("zmq", "grpc", "kafka", "pyarrow")
-# These functions write to files too, and a diverted call needs the GIL. So they are diverted only
-# in the TLS library.
+# These functions are diverted only in the TLS library. Elsewhere they also serve for files, and
+# each diverted call would need the GIL.
 WRITES = ("write", "writev")
 TLS_LIBRARY = "libcrypto"
 NAMES = frozenset(C_CALLS)
@@ -87,14 +87,15 @@ class NativeSockets:
         self.listener = listener
         self.thread_listener = thread_listener
         self.diverted: set[SharedObject] = set()
-        self.exported: list[tuple[SharedObject, int, int]] = []  # with the original value
+        # (library, address, original value).
+        self.exported: list[tuple[SharedObject, int, int]] = []
         self.changes: dict[int, SlotChange] = {}  # by the slot's address
         self.replacement = cache(self.make_replacement)  # C code may hold its address forever
         self.callers: dict[int, str] = {}  # the library of each replacement, by its address
         self.passing: set[int] = set()  # the threads that are within an allowed call
         self.marks = cycle(MARKS)
-        # The timer slack that identifies the threads started by this check (see
-        # `native_threads.py`), or None if they cannot be told apart.
+        # The mark that threads started by this check inherit: an unusual Linux timer slack (see
+        # `native_threads.py`). None if they cannot be told apart.
         self.mark: int | None = None
         self.older_threads: set[str] = set()
         self.models: dict[int, object] = {}  # by address
@@ -157,15 +158,18 @@ class NativeSockets:
             libc.write(address, self.replacement(name, LATE_LIBRARY, ORIGINALS[name]) - libc.base)
 
     def fill(self, shared: SharedObject) -> None:
-        """Write each of a library's slots: a replacement if `is_foreign`, else the real function.
+        """Point a library's slots at replacements if it `is_foreign`, or else at the real
+        functions.
 
-        An unfilled slot would be filled by the linker on first use, from the diverted symbol table.
+        Exempt libraries need this too: the linker would fill their unused slots from the C
+        library's symbol table, which is diverted.
         """
         for name, address in slots(shared, NAMES):
             if self.is_kept(shared, address) or (name in WRITES and TLS_LIBRARY not in shared.path):
                 continue
             former = self.undiverted(name, address)
-            # Until its first use, a slot points to code in its own library that asks the linker.
+            # Find the real function. Skip an address within the library itself: until its first
+            # use, a slot points to code there that asks the linker.
             choices = (former, BINDINGS[name], ORIGINALS[name])
             target = next(each for each in choices if each and not shared.has(each))
             if is_foreign(shared.path):
@@ -250,8 +254,8 @@ class NativeSockets:
         stopped = self.stopped.get(library, set())
         may_serve_model = is_started or library in self.used
         if may_serve_model and not self.thread_listener(name, short_path(library), is_new):
-            # Any thread of a pool may retry the call, and so may a thread that an older thread
-            # starts later.
+            # Keep the library blocked for every thread that may retry the call. That may be any
+            # thread of its pool, or one that an older thread starts later.
             if stopped is None or (is_new and own_mark() != self.mark):
                 self.stopped[library] = None
             else:

@@ -71,7 +71,7 @@ def is_real(descriptor: int) -> bool:
 
 
 def is_outside(descriptor: int, *_: object) -> bool:
-    """Return whether a file descriptor leads elsewhere than to the check's own output."""
+    """Return whether a descriptor is real, and is not stdout, stderr, a terminal or /dev/null."""
     if descriptor in (1, 2) or not is_real(descriptor) or os.isatty(descriptor):
         return False
     for stream in (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__):
@@ -198,8 +198,8 @@ SQL_METHODS: dict[str, Callable[..., bool]] = {
     "executemany": runs_on_disk,
     "executescript": runs_on_disk,
 }
-# These classes buffer their data. If only the write to the underlying file were blocked, `close`
-# would write the data again.
+# These classes buffer their data, so their own methods are blocked. If only the write to the
+# underlying file were, `close` would write the data again.
 COMPRESSORS = (
     *("gzip.GzipFile", "bz2.BZ2File", "lzma.LZMAFile", "compression.zstd.ZstdFile"),
     *("tarfile._Stream", "zipfile._ZipWriteFile"),

@@ -1,12 +1,13 @@
-"""Warn if a property (a condition to check) reads an object that handlers change outside the state.
+"""Warn if a property (a condition to check) reads a log or other outside object that handlers
+change.
 
-Handlers may change a log, a mock, or a global that the user has declared `harmless`. Such an object
-mixes the effects of all executions that the search has tried, and a memoized property does not even
-see it change. A log also stays empty, since a check hides the handlers' output.
+Handlers may change a log, a mock, or a global that the user has declared `harmless`. No state
+includes such an object, so it mixes the effects of all executions that the search has tried. A
+memoized property does not even see it change. A log stays empty, since a check hides the handlers'
+output.
 
-A property may share a cache with the handlers, though. So if the property fills the object too, it
-gets a *trial* (`trial.py`): some of its calls are repeated, and only a different result leads to a
-warning.
+A property may share a cache with the handlers, though. So if the property fills the object too,
+some of its calls are repeated (`trial.py`), and only a different result leads to a warning.
 """
 
 from __future__ import annotations
@@ -97,8 +98,8 @@ class OutsideReads:
 
     def __init__(self, guards: FunctionGuards) -> None:
         self.guards = guards
-        # With `harmless` variables, scan large libraries now too: a change shows only against
-        # earlier contents. A log can still be found later.
+        # If any variable is `harmless`, scan large libraries now too, since a change shows only
+        # against contents recorded earlier. Logs need no such record.
         self.scan = FullScan(lazy_beyond=None if guards.shared.harmless else guards.kinds)
         for function in guards.kinds:
             self.scan.add("", function)
@@ -144,7 +145,7 @@ class OutsideReads:
         )
 
     def dependency(self, records: list[Record], changed: Sequence[Watch]) -> str | None:
-        """Return the name of a changed object on which these calls may depend."""
+        """Return the name of a changed object on which the recorded calls may depend, or None."""
         with started_frames() as frames:
             for record in records:
                 record.is_repeatable()
@@ -162,7 +163,7 @@ class OutsideReads:
         return next((name for watch, name in used.items() if watch not in filled), None)
 
     def used(self, changed: Sequence[Watch], names: set[str]) -> Iterator[tuple[Watch, str]]:
-        """Yield (watch, variable) for each of `changed` that code using `names` can read."""
+        """Yield (watch, variable) for each changed object that code can read through `names`."""
         for watch in changed:
             if isinstance(watch, GlobalsWatch) or is_a(watch.target, NAMESPACES):
                 yield from ((watch, path) for path in named_changes(watch, names))

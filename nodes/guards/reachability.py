@@ -72,8 +72,8 @@ WRAPPERS: dict[type, tuple[str, ...]] = {
     CodeType: (),
     io.TextIOWrapper: (),
 }
-# The attributes in which a wrapper that is not under test, such as one from `singledispatch`, keeps
-# functions that may be under test.
+# Attributes through which a standard wrapper, such as `singledispatch`, or the checker's own, may
+# hold functions under test.
 HELD_FUNCTIONS = ("__wrapped__", "registry", "acyclic_parts")
 # Immutable types whose instances classes often hold. They are skipped, since watching them would
 # need the slow pickle protocol.
@@ -85,9 +85,9 @@ VALUE_MODULES = frozenset(
 )
 DYNAMIC_IMPORT = frozenset({"__import__", "import_module", "modules"})
 REFLECTION = frozenset({"getattr", "setattr", "vars", "__dict__"})
-# SQLAlchemy's tables, mappers and statements describe data, but hold none. SQLAlchemy completes
-# them together with its own globals, which all nodes share. So these objects must be shared too,
-# wherever they are stored.
+# The modules of SQLAlchemy's tables, mappers and statements, which describe data but hold none.
+# SQLAlchemy finishes setting them up along with its own globals, which all nodes share. So nodes
+# must share these objects too, wherever they are stored.
 DECLARATIONS = ("sqlalchemy.sql.", "sqlalchemy.orm.", "sqlalchemy.ext.associationproxy")
 # The modules within DECLARATIONS whose objects do hold state: connections and rows.
 SESSIONS = tuple(f"sqlalchemy.orm.{name}" for name in ("session", "scoping", "identity", "state"))
@@ -331,7 +331,8 @@ class Scan:
         if watch is None:
             watch = self.namespaces[id(namespace)] = GlobalsWatch(namespace)
             self.watches.append(watch)
-            # A sentinel may reach a node in a message, without any handler naming it.
+            # Record all of the module's `object()` sentinels, since one may reach a node in a
+            # message without any handler naming it.
             sentinels = [key for key, value in namespace.items() if type(value) is object]
             self.variables += [(f"{watch.path}.{key}", namespace[key]) for key in sentinels]
         if name not in watch.names:
@@ -371,9 +372,9 @@ class Checkpoint:
     def can_restore(self) -> bool:
         """Return whether the scan has found no new source code or names since the checkpoint.
 
-        Such finds must be kept, and they may lead to any of the new objects. A model has only
-        finitely many of them. Generated code does not count, since `@dataclass` generates more on
-        every run.
+        Otherwise nothing may be forgotten: code and names must be kept, and may lead to any of the
+        new objects. A model has only finitely many of them, so this happens finitely often.
+        Generated code does not count, since `@dataclass` generates more on every run.
         """
         has_source = any(not code.co_filename.startswith("<") for code in self.new_code())
         return not has_source and self.names == self.count_names()

@@ -143,8 +143,8 @@ class SharedState:
         if module_origin(cache.function.__module__) is Origin.LIBRARY and is_value(result):
             return
         self.results.add(f"{cache.path}.<result>", result)
-        # There may be many results, so give them the remaining budget instead of calling
-        # `schedule`.
+        # Fit each new watch into the remaining budget. There may be too many results to redo the
+        # whole `schedule` each time.
         for watch in self.results.watches:
             self.scan.watches.append(watch)
             self.result_caches[watch] = cache
@@ -152,10 +152,10 @@ class SharedState:
         self.results.watches.clear()
 
     def add_roots(self, roots: Iterable[object]) -> None:
-        """Watch the network's arguments and messages, and register the objects that globals name.
+        """Watch the network's arguments and messages, and note the globals that name their parts.
 
-        A root that is callable is a property. A property may keep state of its own, so it is not
-        watched, and only supplies the names of variables.
+        A callable root is a property (a condition to check). It may keep state of its own, so it is
+        not watched, and is scanned only for the names of variables.
         """
         roots = [*roots]
         properties = Scan(self.is_harmless, sealed=self.scan.sealed, lazy_beyond=roots)
@@ -165,7 +165,8 @@ class SharedState:
         self.passed = self.scan.visited.keys() - known
         spaces = {id(space): space for _, space in self.scan.code.values()}.values()
         named = [(f"{s.get('__name__')}.{key}", value) for s in spaces for key, value in s.items()]
-        # An object that compares by address must keep its identity, so it needs a global's name.
+        # An object that compares by address must not be copied into states. So record the variable
+        # that holds it, by which states can refer to it.
         self.scan.variables += [
             (path, value)
             for path, value in (*named, *properties.variables)
@@ -245,7 +246,7 @@ class SharedState:
         self.calls += 1
         if not self.deferred:
             return False
-        # Spread over this many calls, the deferred watches add about a quarter of the budget.
+        # At this interval, the deferred watches cost about COST_PER_CALL / 4 per call on average.
         interval = MIN_INTERVAL + 4 * self.deferred_cost // COST_PER_CALL
         # Three early comparisons catch the usual mistakes without waiting for a long interval.
         return self.calls in (4, 16, 64) or not self.calls % interval

@@ -135,7 +135,7 @@ class Stubs:
     def note_users_call(self, path: str, stub: CodeType) -> None:
         """Record a call of the user's stub, and reject the model if the stub recurses without end.
 
-        A RecursionError would be reported as a violation by the node itself.
+        Otherwise the RecursionError would be reported as a bug in the node.
         """
         self.called.add(path)
         depth = 0
@@ -150,7 +150,9 @@ class Stubs:
             )
 
     def idle_namesakes(self, function: str) -> list[str]:
-        """Return the user's stubs that have never run, and look as if meant for `function`."""
+        """Return the user's stubs that have never run, and whose last name is that of
+        `function`.
+        """
         ending = f".{function.rpartition('.')[2]}"
         return [
             path for path in self.kind.stubs if path.endswith(ending) and path not in self.called
@@ -191,9 +193,9 @@ def code_of(stub: Callable[..., Any]) -> CodeType | None:
 def is_only_read_by(stub: CodeType, alias: str, namespace: dict[str, Any]) -> bool:
     """Return whether only the stub reads the global `alias`, as for `real_sleep = asyncio.sleep`.
 
-    Such an alias must keep the original function. `dispatcher` could instead forward the stub's
-    calls to the original. But the guards judge a call by its caller, so they would mistake a read
-    of the real clock for the checker's own.
+    Such an alias is left unpatched, so that the stub can call the original. Forwarding that call
+    through `dispatcher` would not do: the purity guards judge a call by its caller, and would take
+    a read of the real clock for the checker's own.
     """
     if namespace.get("__file__") != stub.co_filename:
         return False

@@ -25,8 +25,8 @@ from .watches import Watch
 FIRST_RECORDS = 1_000
 RECORD_INTERVAL = 256
 MAX_RECORDS = 2_000
-# Each object that handlers have changed in any check, by address: its name, and a reference that
-# keeps the address valid. It outlives a check, because a table that is already filled may never
+# The objects that handlers have changed in any check of this process, as {address: (name, reference
+# that keeps the address valid)}. Later checks need this: a table that is already filled may never
 # change again, although results depend on it.
 EVER_CHANGED: dict[int, tuple[str, object]] = {}
 
@@ -53,11 +53,12 @@ class Trial:
 
     def __init__(self) -> None:
         self.causes: dict[str, str] = {}  # each reason, by the name to list in `harmless`
-        # Advice for the causes that are clocks, where `harmless` would hide a wrong verdict.
+        # The advice to give for causes that are clocks. Suggesting `harmless` could hide a wrong
+        # verdict.
         self.advice: dict[str, str] = {}
         self.changed: list[Watch] = []  # changed objects; `recorded` is the original
-        # The changed modules, classes and objects, of which `causes` may name only the first
-        # change.
+        # The watches of changed modules, classes and objects. Each may have several changed
+        # attributes, of which `causes` may name only the first.
         self.namespaces: list[Watch] = []
         self.calls = 0
         self.records: list[Record] = []

@@ -162,8 +162,8 @@ class Watch:
         `changes`.
         """
         current = tuple(self.read(self.target))
-        # This reader returns new objects each time, so compare by value now. It is too slow to run
-        # again in `changes`.
+        # `read_opaque` returns new objects each time, so compare by value. Leaving that to
+        # `changes` would run this slow reader twice.
         if self.read is read_opaque:
             return is_same(current, self.recorded)
         return len(current) == len(self.recorded) and all(map(is_, current, self.recorded))
@@ -200,7 +200,9 @@ class CellWatch(Watch):
 
 
 class Items(NamedTuple):
-    """A minimal watch of an attribute dict, for native code that cannot fetch that dict itself."""
+    """An attribute dict and its recorded items, for native code that cannot fetch the dict
+    itself.
+    """
 
     target: dict[str, Any]
     recorded: tuple[Any, ...]

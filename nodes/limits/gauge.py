@@ -3,9 +3,9 @@
 A check that passes names the limits that no state came near, since the code behind them is
 untested.
 
-Tracing each comparison would slow every step. So a limit is compared with the node attributes that
-its expression reads. In doubt it counts as near, because a report that it stayed far must be true.
-A large limit whose attributes are unknown is reported too, but only as uncertain.
+Tracing each comparison would slow every step. So for `len(self.queue) < 64`, we measure `queue` in
+the nodes instead. In doubt a limit counts as near, so that no report is false. A large limit whose
+attributes are unknown is reported too, but only as uncertain.
 """
 
 from __future__ import annotations
@@ -85,7 +85,9 @@ class Gauge:
         return [("limit", str(n), "near" if n in self.near else "far") for n in sorted(self.seen)]
 
     def merge(self, index: str, distance: str) -> None:
-        """Add one of the `observations` of another gauge of the same limits."""
+        """Record another gauge's observation: limit number `index` was measured, and perhaps
+        "near".
+        """
         self.seen.add(int(index))
         if distance == "near":
             self.near.add(int(index))
@@ -104,7 +106,7 @@ class Gauge:
 
 
 def is_suspect(limit: Limit) -> bool:
-    """Return whether a constant is worth reporting even if what it bounds is unknown."""
+    """Return whether to report a limit whose attributes are unknown: a large, plausible one."""
     return limit.value >= LARGE and not limit.is_unrelated
 
 
@@ -127,7 +129,7 @@ def progress(value: Any, limit: Limit) -> float:
 
 
 def weight(value: Any, is_size: bool, depth: int) -> int:
-    """Add up the lengths in a value, and unless `is_size` also its whole numbers."""
+    """Return the total size of a value's parts. Ints add their magnitude, unless `is_size`."""
     if type(value) is int:
         return 0 if is_size else abs(value)
     if type(value) in TEXTS:

@@ -31,7 +31,7 @@ class Growth:
     def __init__(self) -> None:
         self.ranges: dict[Path, tuple[int, int]] = {}  # the least and the greatest size so far
         self.fallen: set[Path] = set()  # the sizes that have wrapped, or that count down
-        # The attributes that set a record in the latest `observe`, with a size that has never
+        # The attributes in which the latest `observe` found a new extreme of a size that has never
         # fallen.
         self.rising: list[str] = []
 
@@ -69,7 +69,7 @@ def measure(value: Any, path: Path, sizes: Counter[Path], depth: int, in_log: bo
     if kind is int:
         sizes[path] += 0 if in_log else abs(value)
     elif kind in (bytes, bytearray, array, str):
-        # Ignore texts in a log, since they get longer even if it is full, as from e99 to e100.
+        # Ignore strings in a log: they get longer even when it is full, as from "e99" to "e100".
         sizes[path] += 0 if in_log else len(value)
     elif is_a(value, CONTAINERS):
         parts = [*members(value)]

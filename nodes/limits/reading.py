@@ -117,7 +117,7 @@ def read_limits(roots: Sequence[Any]) -> tuple[Limit, ...]:
     found.update(each for f in constants.functions for each in widths(constants, f))
     found.update(each for name in constants.attributes for each in countdowns(constants, name))
     others = {each for f in constants.functions for each in other_numbers(constants, f.tree, f)}
-    # Skip the constants that are limits already. A mask is one less than its limit.
+    # Skip the constants that are limits already, and their masks, such as 255 for the limit 256.
     taken = {limit.value - less for limit in found for less in (0, 1)}
     ranked = sorted(others, key=lambda each: (each.is_unrelated, each), reverse=True)
     first = {each.value: each for each in ranked if each.value not in taken}
@@ -125,7 +125,7 @@ def read_limits(roots: Sequence[Any]) -> tuple[Limit, ...]:
 
 
 def bounds(constants: Constants, function: Function) -> Iterator[Limit]:
-    """Yield a limit for each constant that a function compares, slices or wraps a value by."""
+    """Yield a limit for each constant that bounds a value, as in `n < 8`, `q[:8]` or `n % 8`."""
     branches = dict(limit_branches(constants, function))
     for tree in ast.walk(function.tree):
         for bound, subject in bounded(tree):
@@ -146,13 +146,14 @@ def bounds(constants: Constants, function: Function) -> Iterator[Limit]:
                 if is_mask and value & (value + 1):  # not of the form 2**n - 1, so it tests flags
                     continue
                 wrap = value + 1 if is_mask else abs(value)
-                # A timeout of 1,000 ms is not worth a long burst.
+                # A large number that seems unrelated, such as a timeout of 1,000 ms, is not worth a
+                # long burst.
                 is_bound = wrap <= MAX_LIMIT or not limit.is_unrelated
                 yield limit._replace(value=wrap, is_bound=is_bound, branch=branches.get(tree, 0))
 
 
 def limit_on(constants: Constants, tree: ast.AST, subject: Expression, line: int) -> Limit:
-    """Return a limit, still without its value, that the expression `tree` puts on `subject`."""
+    """Return a `Limit` for the bound that `tree` puts on `subject`. The caller sets its value."""
     parts = origins(constants, subject)
     has_capacity = subject.tree is tree or isinstance(tree, ast.Subscript | ast.For)
     has_capacity |= is_call(tree, "islice", "zip", "nlargest", "nsmallest")
@@ -203,7 +204,7 @@ def packed(
 
 
 def countdowns(constants: Constants, name: str) -> Iterator[Limit]:
-    """Yield the constants that an attribute is set to, if some code subtracts from it."""
+    """Yield a limit for each constant starting value of an attribute that the code counts down."""
     starts = {value for each in constants.attributes[name] for value in constants.numbers(*each)}
     for tree, function in assigned_parts(constants, name) if starts else ():
         match tree:
@@ -236,7 +237,7 @@ def limit_branches(constants: Constants, function: Function) -> Iterator[tuple[a
 
 
 def reached_if(constants: Constants, test: Expression, outcome: bool) -> Iterator[ast.AST]:
-    """Yield the comparisons in `test` whose limit must have been reached if it gives `outcome`."""
+    """Yield the comparisons that must be at their limit if `test` evaluates to `outcome`."""
     match test.tree:
         case ast.UnaryOp(ast.Not(), operand):
             yield from reached_if(constants, test._replace(tree=operand), not outcome)
@@ -341,7 +342,7 @@ def scrambles(tree: ast.AST) -> bool:
 
 
 def origins(constants: Constants, start: Expression) -> list[Expression]:
-    """Return the expressions that `start` takes its size from, also through variables and calls."""
+    """Return the expressions that determine the size of `start`, following variables and calls."""
     seen = {start.tree}
     found = [start]
     for tree, function in found:  # the list grows during the loop
@@ -394,7 +395,9 @@ def attributes_read(constants: Constants, tree: ast.AST) -> Sequence[str]:
 
 
 def is_counted(constants: Constants, attribute: str) -> bool:
-    """Return whether an attribute may be a counter: it is assigned a sum, or never by the user."""
+    """Return whether an attribute may be a counter: user code assigns it a sum, or never sets
+    it.
+    """
     sums = (getattr(part.tree, "op", None) for part in assigned_parts(constants, attribute))
     return not constants.attributes.get(attribute) or any(isinstance(op, ast.Add) for op in sums)
 

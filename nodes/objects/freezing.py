@@ -35,7 +35,7 @@ class Frozen:
 
     form: Form
     is_thawable: bool
-    has_order: bool  # freezing with `unordered` may merge this form with others
+    has_order: bool  # whether the form records an order that `unordered` would disregard
     has_sets: bool
     holds_node: bool
     unreadable: str = ""  # the class name of the first object that a lenient form has left out
@@ -61,8 +61,9 @@ def freeze(
     `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
     of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
     """
-    # Look the value up by its image, a byte string that native code computes quickly (see
-    # native/images.pxi). An image ignores the hashes and layouts that a runtime has replaced.
+    # Look for a cached form under the value's image, a byte string that native code computes
+    # quickly (native/images.pxi). Images do not reflect the hashes and layouts that a runtime has
+    # replaced.
     image = None
     if HAS_IMAGES and not (unordered or ignore or references.hashes):
         image = extension.image_of(value, references, copies_containers, has_current_hashes)

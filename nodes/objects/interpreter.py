@@ -97,7 +97,9 @@ def has_iterator(generator: Any) -> bool:
 
 
 def counts_rounds(generator: Any) -> bool:
-    """Return whether the stack of one of the `sample_loops` shows how often it has looped."""
+    """Advance a generator from `sample_loops`, and return whether its loop index went from 1 to
+    2.
+    """
     before = stack_integers(generator)
     next(generator)
     return (before, stack_integers(generator)) == ([1], [2])
@@ -171,7 +173,7 @@ def read_zip_longest(iterator: object) -> tuple[object, ...]:
 def read_tee(tee: object) -> tuple[object, ...]:
     """Return the block of items that a `tee` shares with its siblings, and its position there."""
     _, block = gc.get_referents(tee)  # the first is the class
-    # Its other bytes are not initialized, so only these two fields are read.
+    # Read only these two fields, since the tee's other bytes are not initialized.
     address, position = unpack_from("Pi", read_bytes(tee, tee.__sizeof__()), HEADER)
     if address != id(block):
         raise UnsupportedState("an itertools.tee, which cannot be read in this version of Python")

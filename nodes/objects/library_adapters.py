@@ -114,7 +114,7 @@ def view_adapter(method: Callable[[Any], Any]) -> Adapter:
 
 
 def read_lock(lock: object) -> tuple[()]:
-    """Return no content, since a lock must be free between handlers."""
+    """Return () for a free lock. Raises UnsupportedState if a handler has left the lock held."""
     if repr(lock).startswith("<locked"):
         raise UnsupportedState("a lock that is still held when the handler ends")
     return ()
@@ -129,7 +129,7 @@ def fill_cell(cell: types.CellType, content: Sequence[Any]) -> None:
 def build_partial(kind: Any, *state: Any) -> Any:
     """Rebuild a `partial` from `state`: its function, arguments and keywords."""
     value = partial.__new__(kind, len)  # any callable will do; the state replaces it
-    # None: its __dict__ is restored separately.
+    # The final None stands for the `__dict__`, which is restored separately.
     vars(partial)["__setstate__"](value, (*state, None))
     return value
 
@@ -257,7 +257,7 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
         parts = base.__reduce_ex__(value, 4)  # 4 is the pickle protocol
     else:
         raise TypeError("only the subclass can be pickled")
-    # A string names a global. A sixth part is a function that sets the state.
+    # Reject pickling by a global's name (a string) or with a custom state setter (a sixth part).
     if isinstance(parts, str) or parts[5:]:
         raise TypeError("pickled by name or with a custom setter")
     constructor, arguments, state, items, pairs = (*parts, None, None, None)[:5]

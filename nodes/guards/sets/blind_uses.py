@@ -88,7 +88,9 @@ def is_kept(name: str, node: ast.AST, displaying: set[str]) -> bool:
 
 
 def may_tie_under(key: ast.expr) -> bool:
-    """Return whether a sort key may be equal for two members, unlike `lambda p: (load[p], p)`."""
+    """Return whether two members may get equal sort keys. `lambda p: (load[p], p)` rules that
+    out.
+    """
     match key:
         case ast.Lambda(ast.arguments(args=[ast.arg(member)]), ast.Tuple(parts)):
             return member not in map(ast.unparse, parts)
@@ -193,7 +195,8 @@ class BlindUses:
         if name == "broadcast":
             return not self.definitions.observes_sends
         if name in ("map", "filter") and has_blind_consumer and node.args:
-            # Several iterables are paired by position.
+            # Order matters if `map` pairs several iterables by position, or the function has
+            # effects.
             return not (
                 node.args[2:] or self.definitions.has_effects(call_of(node.args[0], [], node))
             )
@@ -203,7 +206,7 @@ class BlindUses:
             return name in ORDER_BLIND or (name == "update" and is_set_method)
         if name != "sum" and node.args[1:]:  # the arguments themselves are compared
             return False
-        # With a key, members may tie. A sum of sequences concatenates them.
+        # Order matters if members may tie under a key, or if `sum` may concatenate sequences.
         starts = node.args[1:] if name == "sum" else []
         if any(k.arg in ("key", None) and may_tie_under(k.value) for k in node.keywords) or not all(
             isinstance(start, ast.Constant) for start in starts
@@ -287,11 +290,11 @@ class BlindUses:
         return False
 
     def iteration_of(self, node: ast.AST, form: Iteration | None) -> Iteration | None:
-        """Return `form`, the way `node` iterates over a set, with flags for asyncio idioms.
+        """Return `form`, which says how `node` iterates over a set, plus flags for asyncio idioms.
 
-        CANCEL marks a loop that only cancels each task, and GATHER marks `await gather(*tasks)`
-        with an unused result. The order of the tasks may not matter in those. Return None if a
-        library makes the call, or if `form` is None.
+        CANCEL marks a loop that only cancels each task. GATHER marks `await gather(*tasks)` with an
+        unused result. In both, the order of the tasks may be irrelevant. Returns None if a library
+        makes the call, or if `form` is None.
         """
         if node not in self.parents:  # a call that a library makes, perhaps much later
             return None
@@ -310,7 +313,9 @@ class BlindUses:
         return form
 
     def is_per_member(self, statement: ast.stmt, member: str) -> bool:
-        """Return whether a statement of a loop only adds or removes the entry of its own member."""
+        """Return whether a loop statement only adds or removes the entry for loop variable
+        `member`.
+        """
         match statement:
             case ast.Delete([ast.Subscript(owner, ast.Name(key))]):  # a list's indices would shift
                 tables = self.known(owner)

@@ -98,8 +98,8 @@ from .taints import (
 )
 
 MAX_CALL_DEPTH = 12
-# A call that gets a set is followed deeper. Giving up on it causes a warning, even if the callee
-# only adds to the set.
+# The depth limit for calls that get a set. It is higher, because giving up on such a call causes a
+# warning, even if the callee only adds to the set.
 MAX_DEPTH_WITH_SET = 24
 # The analysis stops after MAX_WORK units, since it analyzes a function once for each combination of
 # taints, and their number can grow exponentially. Visiting an expression costs one unit, plus one
@@ -117,7 +117,8 @@ OPERATOR_METHODS = {
     ast.Sub: "sub",
     ast.Add: "add",
 }
-# A pseudo keyword of a call, for the taint that `*items` and `**table` may give any parameter.
+# The key under which a call's keywords hold the taint of `*items` and `**table`, which may go to
+# any parameter.
 SPREAD = "**"
 SHALLOW_MODULES = ("itertools", "collections")
 REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # set methods that show order
@@ -131,7 +132,7 @@ FETCHING = {"get", "pop", "popleft", "setdefault"}
 
 
 def makes_empty_set(node: ast.expr) -> bool:
-    """Return whether a default is `set()`, or a factory of it at any depth of defaultdicts."""
+    """Return whether a default makes empty sets, as `set()` and `lambda: defaultdict(set)` do."""
     match node:
         case ast.Lambda(_, inner) | ast.Call(ast.Name() as inner, []):
             return makes_empty_set(inner)
@@ -230,7 +231,7 @@ class SetFlow:
             self.kept[name] = self.kept.get(name, CLEAN) | taint
 
     def keep(self, name: str, taint: Taint) -> None:
-        """Record in `kept` the sets that later calls will find in an attribute that is assigned.
+        """Record in `kept` the taint that later calls will see in the assigned attribute `name`.
 
         A set built during the call becomes a view when it is stored, unless `keeps_sets`.
         """
@@ -242,9 +243,9 @@ class SetFlow:
     def passed(self, taints: Taints) -> Taints:
         """Return the attribute taints to pass into a call, or back out of it.
 
-        With `keeps_sets`, only STORED is passed, since `kept` has all the others. Passing them too
-        would analyze a function once for each of their combinations, which never ends in a large
-        library.
+        With `keeps_sets`, only STORED (what a call put into its arguments) is passed, since `kept`
+        has the rest. Passing all would analyze a function once for each combination of taints,
+        which never ends in a large library.
         """
         if self.keeps_sets:
             return {STORED: taints[STORED]} if taints.get(STORED) else {}
@@ -325,8 +326,8 @@ class Body:
         self.closures: dict[Def, None] = {}
         self.aliases: dict[str, list[str]] = {}  # for each variable, the other names of its value
         self.is_property = not depth and function.code in flow.properties
-        # The f-strings that a property returns. Any text means a violation, so its order is
-        # irrelevant.
+        # The f-strings that a property returns. Any text means a violation, so set order in it is
+        # harmless.
         self.verdict_texts: list[ast.expr] = []
         self.singles: set[ast.expr] = set()  # sets that were just found to have one member
         self.is_displayed = False  # whether the current expression is an argument of a log call
@@ -352,15 +353,19 @@ class Body:
                 self.flow.type_tests[self.function, node.lineno] = None
 
     def grow(self, taint: Taint, is_single: bool) -> None:
-        """Record that members are added to a set, if it may be an empty default (EMPTY).
+        """Record an addition to a set that may have begun as an empty default, as in
+        `defaultdict(set)`.
 
-        One count, ADDED, serves all such defaults, since any two may be the same set.
+        Such a set (EMPTY) has only one order until it has two members. One count, ADDED, serves all
+        of them, since any two may be the same set.
         """
         if (EMPTY,) in taint:
             self.taints[ADDED] = ONE if is_single and not self.taints.get(ADDED) else ONE | MANY
 
     def current(self, taint: Taint) -> Taint:
-        """Return `taint` with its EMPTY sets also marked BUILT, if they may have two members."""
+        """Return `taint`, with empty default sets also marked as built if they may have two
+        members.
+        """
         has_grown = self.flow.keeps_sets or self.taints.get(ADDED, CLEAN) >= MANY
         return taint | renamed(taint, EMPTY, BUILT) if has_grown else taint
 
@@ -392,7 +397,7 @@ class Body:
             self.visit(node)
 
     def visit(self, node: ast.AST, is_blind: bool = False) -> Taint:
-        """Return an expression's taint, and report a list of sends in a set's order (SENDS).
+        """Return an expression's taint. Report it if it lists messages in a set's order (SENDS).
 
         Such a list is harmless only as a handler's result, or if its use `is_blind`.
         """
@@ -856,8 +861,8 @@ class Body:
         # Sets are only partially ordered, so a sorted list of sets still shows its input's order.
         compares_sets = name in ORDERING and members_of(given) & ANY_SET
         # Unless libraries are followed, ignore the sets inside objects such as a web application,
-        # which the user cannot sort. The verdict on a program states that only one order of those
-        # sets is tried.
+        # which the user cannot sort. The verdict on an asyncio program already says that only one
+        # order of those sets is tried.
         held = given if self.flow.follows_libraries else outside_objects(given)
         if (compares_sets and is_set(given)) or (holds_set(held) and not (is_blind or is_shallow)):
             self.report(node)

@@ -35,8 +35,8 @@ STORED = ".<argument>"  # a pseudo attribute: what a call has put into one of it
 BUILT = "built"  # a set that becomes a view once it is stored in a node
 FIXED = "fixed"  # a set that never becomes a view, such as an instance of a subclass
 VIEW = "view"  # a set whose iteration orders the checker explores
-EMPTY = "empty"  # a default for a missing key, which has one order until it gets a second member
-ADDED = ".<added>"  # a pseudo attribute: whether such defaults have got ONE member, or MANY
+EMPTY = "empty"  # an empty default set; its order matters only once it has two members
+ADDED = ".<added>"  # a pseudo attribute: whether EMPTY sets have gained ONE member or MANY
 SUBSET = "subset"  # a tuple from `combinations`, which has the order of its set
 TYPE = "type"  # a result of `type`, which for a view is not the built-in class
 CLASS = "class"  # set or frozenset itself
@@ -107,7 +107,7 @@ def holds_set(taint: Taint) -> bool:
 
 
 def outside_objects(taint: Taint) -> Taint:
-    """Return the paths that lead through containers alone, and through no attribute."""
+    """Return `taint` without the paths that go through an object's attribute."""
     return frozenset(p for p in taint if {*p[:-1]} <= {MEMBER, FIRST, SECOND, KEY, VALUE})
 
 

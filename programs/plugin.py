@@ -99,15 +99,18 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def own_timer_ticks(self, name: str) -> int | None:
-        """Return the most ticks that an internal timer may take, or None for any other timer.
+        """Return the most clock ticks that a timer of the runtime may wait; None for other timers.
 
-        An executor's job or a paused loop runs at once. A loop that stays busy may let a tick pass.
+        The timer that runs an executor's job or resumes a paused loop gets 0. The timer that
+        continues a loop that stays busy gets 1.
         """
         return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
     @override
     def sampling(self) -> ProgramSampling:
-        """Return what draws, shrinks and confirms the runs of one `search`."""
+        """Return the object that generates, shrinks and confirms the random runs of one
+        `search`.
+        """
         from .searches.sampling import ProgramSampling
 
         return ProgramSampling()
@@ -122,7 +125,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def confirmed_trace(self, system: NetworkSystem, recording: NetworkRecording) -> Trace:
-        """Return the trace of a run that a search has left unconfirmed. Raises ReplayMismatch."""
+        """Replay a run that a search has recorded, and return its trace. Raises ReplayMismatch."""
         from .live.confirmation.late_confirmation import confirmed_trace
 
         return confirmed_trace(system, recording)
@@ -153,8 +156,8 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
         """Return a context that attaches unreferenced tasks to the loop, or None if there are none.
 
-        These are the tasks whose addresses are not in `met`. They must be saved as part of the
-        program's state, since `all_tasks` can still wake them.
+        `met` has the addresses of the objects found in the program. Tasks outside it must count as
+        state too, since `all_tasks` can still wake them.
         """
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
@@ -200,7 +203,9 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def timeouts(self) -> type[PatientTimeouts]:
-        """Return what makes the steps that fire a program's timers, if the network has no time."""
+        """Return the class that builds the steps for a program's timers, in a model without
+        time.
+        """
         from .model.patience import PatientTimeouts
 
         return PatientTimeouts
@@ -237,7 +242,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
-        """Always refuse: a suspended coroutine cannot be copied, stored or renamed."""
+        """Raise UsageError for a `feature` that needs to copy, store or rename a node.
+
+        None of that is possible with a program's suspended coroutines.
+        """
         raise UsageError(f"{feature} cannot take a Program, such as {kind.__name__}: {advice}")
 
     @override
@@ -270,9 +278,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def as_stored(self, learned: Learned) -> Learned:
-        """Return a trace's settings, with the old simulation of TLS and the like as the default.
+        """Return the settings for replaying a trace, by default with the old simulation of TLS etc.
 
-        A trace without the setting STAND_INS either predates it, or never used those features.
+        The default is safe: a trace without the setting STAND_INS either predates the new
+        simulation, or never used those features.
         """
         is_faithful = STAND_INS in learned.runtime_settings
         return learned if is_faithful else learned | Learned(runtime_settings={STAND_INS: FORMER})
@@ -292,7 +301,9 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def check(self, plain: object) -> Any:
-        """Return the class that runs an exhaustive search, and says early if it may not end."""
+        """Return the class that runs an exhaustive search, and warns early of one that may not
+        end.
+        """
         from .searches.exhaustive import ProgramProcedure
 
         return ProgramProcedure
@@ -312,7 +323,9 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def diagnosis(self, plain: object) -> Any:
-        """Return what tells why a search does not end, such as a counter that grows in a task."""
+        """Return the class that explains an endless search, e.g. by a counter that grows in a
+        task.
+        """
         from .diagnosis.growth import ProgramDiagnosis
 
         return ProgramDiagnosis()

@@ -189,8 +189,8 @@ class Program(Node):
             with lasting("note"):  # a crash may be tried just before or after it
                 super().note(to, word)
         except ModelError:
-            # The cause may be a clock reading that is stored only as an age. Have the search start
-            # again with absolute times, which can be copied as plain numbers.
+            # The failure may come from a clock reading of which states keep only the age. Restart
+            # the search with absolute times, which can be copied as plain numbers.
             self._loop.clock.readings.need_absolute()
             raise
 
@@ -261,8 +261,8 @@ class Program(Node):
         with OwnProcess(self, effects), crash_watch(self, effects):
             had_main = loop.main is not None or effects.event == "start"
             if loop.start_up and finds_port_closed(loop.kernel, segment):
-                # The start was paused for this input, which is for a port that is not open yet.
-                # Verdicts assume that ports open before peers use them, so let the start go on
+                # This input has interrupted the program's start, but its port is not open yet.
+                # Verdicts assume that ports open before peers use them, so continue the start
                 # first.
                 del loop.start_up
                 self._iterate(effects, has_input=False)
@@ -288,11 +288,12 @@ class Program(Node):
             set_job_timers(self, effects, loop.jobs)  # lets the search run each ready job
 
     def _iterate(self, effects: Effects, has_input: bool) -> str | None:
-        """Run the loop until it is idle, fails or pauses. Return the timer that resumes it, if any.
+        """Run the loop until it is idle, fails or pauses. Return the timer that resumes it, or
+        None.
 
-        A pause (PAUSED) lets another input arrive while work is left. The search tries both pausing
-        and going on, while the budget `_overlaps` lasts. A loop that is still busy after
-        MAX_ITERATIONS gives SPINNING, since it would otherwise never get another input.
+        The timer PAUSED lets another input arrive while work is left. The search tries both pausing
+        and going on, while the budget `_overlaps` lasts. The timer SPINNING interrupts a loop after
+        MAX_ITERATIONS, since it might otherwise never get another input.
         """
         loop = self._loop
         pauses = Pauses(loop, effects, self._overlaps, has_input)

@@ -1,25 +1,21 @@
 """Put an asyncio program back into an earlier state, although its coroutines cannot be copied.
 
-A state's *form* is a frozen value that serves only for comparison. To get a running program, its
-inputs are run again from `__init__`. For that, each state has a *derivation*: the previous state,
-the call, and its *script* (the option taken at each choice).
+The search stores only a state's *form*, a frozen value for comparison. To get a running program, it
+repeats the inputs from `__init__` on. So each state has a *derivation*: the previous state, the
+handler call, and its *script* (the option taken at each choice).
 
-Rerunning is slow, so the object that a step has just produced is kept as a *spare*. A state is
-restored from the nearest spare, by any known steps that lead from there. A garbage collection
-discards all spares. That bounds their memory, and no result depends on when finalizers run.
-`COPIES` keeps each program alive until then, and `uncollected` puts collections off.
+That is slow, so the program that a step has just produced is kept as a *spare*. A state is restored
+from the nearest spare, by any known steps. Each garbage collection discards all spares, which
+bounds their memory and keeps finalizers from affecting results.
 
-A spare may thus reach a state by other inputs than the state's derivation, so that histories are
-*mixed*. That is sound if equal states react alike, as the search assumes. But a form may leave
-something out, such as the absolute time, and results would then depend on which spare was at hand.
-So a node's mixing stops when it first uses such a thing (see `may_mix_histories`), and that step
-runs again. If two runs of a step differ while histories are mixed, the search restarts without
-mixing, instead of refusing the model.
+A spare may thus reach a state by other inputs than the derivation's; this *mixes* histories. It is
+sound if equal states react alike, but a form may omit something, such as the absolute time. So when
+a node first uses such a thing, its mixing stops and the step runs again. If two runs of a step
+differ while histories are mixed, the search restarts without mixing, instead of refusing the model.
 
-A program may hold an object that cannot be read, such as a C parser. Its state is then *compared by
-history*: it includes the digest of the previous state and of the call. Handlers are repeatable, so
-these determine the hidden part. The rule looks only at the state itself, so it needs no restart,
-and states merge again once the object is gone.
+A program that holds an unreadable object, such as a C parser, is *compared by history*: its state
+includes a digest of the previous state and the call, which determine the hidden part. This needs no
+restart, and states merge again once the object is gone.
 """
 
 from __future__ import annotations
@@ -80,7 +76,9 @@ class RerunState(LocalState):
 
     @override
     def restore(self, chooses_set_order: bool = False) -> Node:
-        """Return a live program. No collection may run its finalizers between two inputs."""
+        """Return a live program in this state, suspending garbage collection while inputs
+        repeat.
+        """
         with COPIES.uncollected():
             return super().restore(chooses_set_order)
 
@@ -127,9 +125,9 @@ class RerunState(LocalState):
 
     @override
     def peek(self, cached: object = None) -> Node:
-        """Return a program that the caller only reads and does not keep. It stays a spare.
+        """Return a program in this state, for the caller to read briefly. It stays a spare.
 
-        The caller's cache is not used, since a collection could change a program that waits there.
+        `cached` is ignored, since a garbage collection could have changed a program kept there.
         """
         with COPIES.uncollected():
             node = self.restore()
@@ -140,8 +138,9 @@ class RerunState(LocalState):
     def shortcut(self, calls: Sequence[HandlerCall], end: LocalState) -> Derivation | None:
         """Return the recorded step from this state to `end` by `calls`, if the history is long.
 
-        Otherwise return None. A trace then finds the step's choices by trying every script, and
-        each try repeats all earlier inputs.
+        This saves a trace from finding the step's choices by trying every script, where each try
+        repeats all earlier inputs. Return None if the history is short, or no such step is
+        recorded.
         """
         # `ancestor` ends up as None if the history is short, and so cheap to repeat.
         ancestor: LocalState | None = self
@@ -174,7 +173,10 @@ class RerunState(LocalState):
 
     @override
     def written_form(self, copy: Node) -> None:
-        """Report no change to a property's copy, since a garbage collection may have caused it."""
+        """Return None, so that no property is blamed for changing the program `copy`.
+
+        A garbage collection may have made the change.
+        """
 
 
 class ProgramCall(ScriptedCall):
@@ -298,7 +300,7 @@ class ProgramTable(table.LocalStateTable):
             return effects, result
 
     def offer_spare(self, state: RerunState, way: Derivation, program: Node) -> None:
-        """Keep a program that has reached `state` by `way`, if it can stand for that state."""
+        """Keep `program` as a spare for `state`, unless that would mix histories unsafely."""
         name = state.definition.name
         may_mix = self.mixes_histories.get(name, True)
         if way != state.derivation:
@@ -310,7 +312,10 @@ class ProgramTable(table.LocalStateTable):
             state.entries.setdefault(way.previous, way)
 
     def stop_mixing_if_due(self, effects: ScriptedCall) -> bool:
-        """Stop mixing a node's histories if this step forbids it. Return whether any were mixed."""
+        """Stop mixing a node's histories if this step has used something that forms omit.
+
+        Return True if mixing stops now and had already happened.
+        """
         definition = effects.definition
         has_mixed = self.mixes_histories.get(definition.name)
         if has_mixed is False or not is_program_class(definition.kind):
@@ -420,9 +425,10 @@ class ProgramTable(table.LocalStateTable):
 
 
 def count_sealed_readings(definition: NodeDefinition, derivation: Derivation) -> int:
-    """Run a step on another copy, and count the clock readings by *sealed* packages.
+    """Repeat a step on another copy, and return how often *sealed* packages read the clock.
 
-    Those are libraries, such as SQLAlchemy, whose caches all copies share.
+    These are libraries, such as SQLAlchemy, whose caches all copies share. Fewer readings than in
+    the first run suggest that the first run filled a cache.
     """
     precision = precision_of(definition)
     effects = table.prepare_call(definition, derivation, is_guarded=False, runner=ProgramCall)
@@ -447,7 +453,7 @@ def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:
 
 
 def caveat_sources(program: Node) -> object:
-    """Return the parts of a program's history that decide only warnings and assumptions."""
+    """Return the facts that affect only warnings and assumptions, such as the peers heard from."""
     remains = COPIES.hold(program)
     clock = remains.loop.clock
     on_time = clock.time.is_on_time, *(timer.is_on_time for timer in clock.timers.pending)

@@ -54,7 +54,7 @@ class Turn(NamedTuple):
     script: tuple[int, ...]
 
 
-# The result of trying some turns: the steps spent, and the turns that fail, or None if none do.
+# The result of a replay: the steps spent, and the failing run's turns, or None if it passed.
 Attempt = tuple[int, Sequence[Turn] | None]
 
 
@@ -160,7 +160,7 @@ class LiveRun:
             after = next(executor.successors(self.state, step, script), None)
         except HandlerError as error:
             self.is_cut_off = self.has_raised = True
-            # An exception is a finding only until the search has a trace for one.
+            # Report an exception as a failure only if the search has no trace of one yet.
             if self.observer.seeks_errors:
                 self.turns.append(Turn(step, (*executor.scripts.taken,)))
                 self.failures = [NO_EXCEPTION]
@@ -181,7 +181,7 @@ class LiveRun:
         return True
 
     def check_rest(self) -> None:
-        """Evaluate the properties that apply if the nodes have stopped."""
+        """Set `failures` from the properties that apply only once the nodes have stopped."""
         candidates = self.observer.executor.candidates(self.state)
         self.failures = self.observer.failures_at_rest(self.state, candidates)
 
@@ -198,7 +198,11 @@ class LiveShrinker:
         attempt: Callable[[Sequence[Turn]], Attempt],
         nodes_of: Callable[[int], set[str]],
     ) -> None:
-        """`attempt` executes turns, and returns the steps spent and any turns that fail."""
+        """Prepare to shrink `turns`.
+
+        `attempt` replays a candidate list. It returns the number of steps spent, and the failing
+        run's turns, or None if the run passes.
+        """
         self.best = turns
         self.attempt = attempt
         self.nodes_of = nodes_of
@@ -223,12 +227,12 @@ class LiveShrinker:
         while self.budget > 0:
             length = len(self.best)
             self.delete_chunks()
-            # Small edits are quadratic in number, so they wait until no chunk can go.
+            # There are quadratically many small edits, so try them only if no chunk was deleted.
             if len(self.best) == length and not any(map(self.adopts, self.small_edits())):
                 return
 
     def adopts(self, turns: Sequence[Turn]) -> bool:
-        """Spend budget on trying the turns. Keep them, and return True, if they fail sooner."""
+        """Replay `turns`. If that gives a shorter failing run, keep it and return True."""
         if self.budget <= 0 or not self.best or (key := hash((*turns,))) in self.tried:
             return False
         self.tried.add(key)
@@ -256,10 +260,10 @@ class LiveShrinker:
             size = min(size, len(self.best)) // 2
 
     def small_edits(self) -> Iterator[list[Turn]]:
-        """Yield the run without one step's choices, and then without each pair of steps.
+        """Yield copies of `best` with one turn's script emptied, then with two turns deleted.
 
         An empty script takes the usual option at each choice, which may make later steps needless.
-        Only pairs with a node in common are tried, since one of those may need the other.
+        Two turns are deleted together only if they share a node, since one may need the other.
         """
         best = self.best
         for position, turn in enumerate(best):

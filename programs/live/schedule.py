@@ -26,7 +26,7 @@ STEP_MICROSECONDS = 1_000  # the time that each further step takes
 
 
 class Schedule:
-    """Continues `run` and keeps its time. `events` has the next events, in natural order."""
+    """The scheduler and clock of one `run`. `events` has the next events, in natural order."""
 
     def __init__(self, run: LiveRun) -> None:
         self.run = run
@@ -97,9 +97,9 @@ class Schedule:
         self.events = sorted(self.lister.events(self.run.state, self.now, event), key=self.priority)
 
     def short_wait(self, microseconds: int) -> Event:
-        """Return the longest of the model's short waits that fits in `microseconds`.
+        """Return the event that lets the most time pass, without exceeding `microseconds`.
 
-        The returned event may be disabled.
+        The model offers only some fixed short waits. The returned event may be disabled.
         """
         steps = self.executor.model.steps
         deadline = next_wait(self.run.state)

@@ -70,10 +70,11 @@ class OrderedScripts(RandomScripts):
         return index
 
     def is_moot(self, options: Sequence[object]) -> bool:
-        """Return whether a choice is irrelevant because a crash will cut the step short.
+        """Return whether a choice is irrelevant because a crash will interrupt this step.
 
-        Such a step first runs the whole call and discards the result, so choices in that trial do
-        not matter. Nor is a pause worth trying, since a paused loop never gets to the crash.
+        Before the interrupted call, the whole call is run as a trial and discarded, so the trial's
+        choices do not matter. Nor does a choice to pause the event loop, which would then never
+        reach the crash.
         """
         if not self.is_cutting or self.call is None or not self.is_program:
             return False

@@ -65,7 +65,7 @@ class PendingTimers:
                 self.ended += [timer for key, timer in known.items() if key not in timers]
 
     def read(self, node: str, value: Any, now: int) -> Iterator[tuple[Hashable, Timer]]:
-        """Yield each timer of a node, with a key that outlasts a step."""
+        """Yield each timer of a node, with a key that identifies it from step to step."""
         timers = self.layout.timers(value)
         has_common_clock = self.layout.learned.has_common_clock
         if CLOCK in timers or PATIENT_CLOCK in timers:
@@ -108,9 +108,10 @@ class PendingTimers:
 
 
 def is_users(functions: tuple[str, ...]) -> bool:
-    """Return whether the innermost of these dotted names is outside the installed packages.
+    """Return whether a timer was set outside the installed packages.
 
-    Like asyncio, anyio only sets the timers that its caller asks for.
+    `functions` is the stack that set it, innermost first. anyio's functions are skipped: like
+    asyncio, it only sets the timers that its caller asks for.
     """
     packages = [package for package in map(top_level, functions) if package != "anyio"]
     return not packages or module_origin(packages[0]) is not Origin.LIBRARY

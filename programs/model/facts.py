@@ -64,7 +64,8 @@ class ProgramFacts(RuntimeFacts):
             if isinstance(node, Blueprint) and is_program_class(node.kind)
         ]
         self.is_timed = network.latency is not None or has_common_clock
-        # With a `latency`, `patient` has no effect. Without a common clock, a delay has no length.
+        # Whether the setting `patient` limits how long a delay may last. It has no effect with a
+        # `latency`, and delays have a length only if all programs share a clock.
         self.patience_bounds_delays = has_common_clock and network.latency is None
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
@@ -103,10 +104,11 @@ class ProgramFacts(RuntimeFacts):
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 
     def clock_assumptions(self, builds: Builds) -> Iterator[tuple[str, str]]:
-        """Yield what is assumed of each program that has read its clock or set a timer.
+        """Yield (assumption, program) for the programs that have read a clock or set a timer.
 
-        A clock jumps from timer to timer, unless the program's `tick` or the network's `latency`
-        moves it in between. And code that tells a stand-in from a float may go unnoticed.
+        One assumption is that no time passes between timers, unless `tick` or `latency` is set.
+        Another is that no property or C code tests the type of a stand-in, which would go
+        unnoticed.
         """
         for (name, settings), (_, precisions) in zip(self.settings, builds, strict=True):
             has_read = any(name in each.exposed for each in precisions)
@@ -200,9 +202,9 @@ def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, 
 def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
     """Return each assumption that a step has relied on, with its node, sorted by text.
 
-    Steps record most of them in `assumed`. But that a peer starts first shows only over all runs.
-    It is assumed if a program's first attempt to connect was never refused, or if its first
-    datagram never arrived before the peer's socket was open.
+    Steps record most of them in `assumed`. The assumption that a peer starts first is derived here,
+    from all runs. It is made if a program's first attempt to connect was never refused, or if its
+    first datagram never arrived before the peer's socket was open.
     """
     observed = []
     for name, precisions in builds:
@@ -266,7 +268,7 @@ def library_versions(packages: Iterable[str]) -> dict[str, str]:
 
 def version_of(package: str) -> str:
     """Return the release of an imported package. `vars` avoids a module's `__getattr__`."""
-    # The module knows best: another release may be installed behind it on the path.
+    # Prefer `__version__`: the installer's record may be of another copy, later on the path.
     if isinstance(version := vars(sys.modules[package]).get("__version__"), str):
         return version
     return installed_version(package)

@@ -94,8 +94,8 @@ def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
 def joined(writes: Sequence[Segment]) -> Segment:
     """Return the writes as one segment, which has the kind of the last write.
 
-    The result is a `Burst` if the search does not try every smaller number of joined writes. The
-    verdict then says so.
+    If there are too many for the search to try each smaller group, the segment is a `Burst`, which
+    makes the verdict mention that limit.
     """
     has_skipped_counts = len(writes) > MAX_JOINED + 1
     segment_class = Burst if has_skipped_counts else Segment
@@ -134,7 +134,9 @@ def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
             yield from factory.receive(execution, channel, arrival)
 
     def fairness_class(step: Step, context: StepContext) -> Hashable:
-        """Return the fairness class of a single delivery: data must arrive, joined or not."""
+        """Return an unjoined delivery's fairness class, since either kind of step gets data
+        across.
+        """
         # A class begins with its action's name. Fairness treats steps of equal class as one.
         own: Any = step.fairness_class and step.fairness_class(context)
         return ExactTuple(("deliver" if stream.ended is None else "deliver ended", *own[1:]))

@@ -89,7 +89,8 @@ class LibraryStubs(Stubs):
         """
         for library, stubs in LIBRARY_STUBS.items() if is_program_class(self.kind) else ():
             if library in sys.modules and self.paths.isdisjoint(stubs):
-                # The stubs may not fit this release, whose calls are then refused.
+                # If the stubs do not fit the library's release, skip them. Its calls are then
+                # refused.
                 with suppress(ModelError):
                     self.add(stubs)
         super().search_new_modules()
@@ -137,7 +138,9 @@ class ProgramNodes(ClassNodes):
     precision: Precision
 
     def __init__(self, network: Network, merges_dicts: bool) -> None:
-        """With `merges_dicts`, states that differ only in the order of dicts count as one."""
+        """Set up the builder. With `merges_dicts`, the order of dicts does not tell states
+        apart.
+        """
         super().__init__(network, merges_dicts)
         programs = {name for name, kind in node_classes(network) if is_program_class(kind)}
         # What each program's virtual kernel needs to know of the network.
@@ -148,7 +151,7 @@ class ProgramNodes(ClassNodes):
             out_of_range=out_of_range(network, programs),
         )
         self.precision = Precision(self.surroundings)
-        # For properties that read a clock: note which result of each would decide a verdict.
+        # For each property that reads a clock, note which result would decide its verdict.
         self.guards.properties.clocks.declare(network)
 
     @property
@@ -195,10 +198,10 @@ class ProgramNodes(ClassNodes):
 
     @override
     def order_scope(self) -> Scope:
-        """Return the rule for which loops over sets get the warning that only one order is checked.
+        """Return the rule that picks the loops over sets to warn of, as only one order is checked.
 
-        Sets in libraries get it only if some node is no program. For programs, the verdict states
-        that limit as an assumption.
+        Loops in libraries are picked only if some node is not a program. For programs, the verdict
+        states that limit as an assumption.
         """
         from .set_scope import set_scope  # slow to import
 

@@ -21,10 +21,10 @@ from roamcheck.programs.runtime.holes import MixedScope, ProgramScope
 
 
 def set_scope(network: Network, references: Any, scan: Scan) -> Scope:
-    """Return the `Scope` that selects these warnings, given the code that may run unwatched.
+    """Return the `Scope` that decides which loops over sets get a warning.
 
-    That is the code of properties, moves and nodes other than programs. It includes any method that
-    they name, of any class in `scan`.
+    It is told which code may run unwatched: properties, moves, nodes other than programs, and any
+    method that these name, of any class in `scan`.
     """
     others = {kind for _, kind in node_classes(network) if not is_program_class(kind)}
     handlers = [

@@ -80,7 +80,7 @@ class Sockets(Tcp):
     """The slots and steps of TCP in a network that has programs."""
 
     def __init__(self, layout: NetworkLayout) -> None:
-        """Have all steps of the network run as a `StreamExecution`."""
+        """Set up TCP for programs, so that each step runs as a `StreamExecution`."""
         super().__init__(layout)
         layout.execution_class = StreamExecution
         layout.lanes = max(layout.lanes, 2)  # only with two or more lanes are connections numbered
@@ -88,7 +88,7 @@ class Sockets(Tcp):
     @staticmethod
     @override
     def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
-        """Return `plan` without the programs' initial links, and without links to other node kinds.
+        """Return `plan` without initial links of programs, or links from programs to other nodes.
 
         A program gets links only by connecting to another program. Raises ModelError if a `Walk`, a
         move that changes links from outside, involves a program, since no socket could follow it.
@@ -156,8 +156,8 @@ class Sockets(Tcp):
             names.append(("wish", u, ""))  # its requests stand for segments in flight
         if u in self.layout.diallers and purpose == "handle":
             for peer in self.layout.possible_peers[u]:
-                # A write into a partition decides how the program learns of an end.
-                # The model has these slots only if a partition can separate the two.
+                # A write during a partition changes how the program learns that its connection
+                # ended. The "blocked" slots exist only if a partition can separate the two nodes.
                 if blocked := self.layout.slot.keys() & blocking_slots(u, peer):
                     names += [*sorted(blocked), ("ended", peer, u)]
         return names
@@ -234,10 +234,10 @@ class StreamExecution(TcpExecution):
         yield from outcomes or [Disabled(f"the minimum latency of {node}'s segment has passed")]
 
     def in_flight(self, channel: Channel, segment: Segment, request: Request) -> Any:
-        """Return a segment as the channel would hold it, had it been sent instead of `request`.
+        """Return `segment` as a channel item, counting it as sent when `request` was queued.
 
         With a latency, an item is `Timed`: it has the ticks until it may arrive, and until it must.
-        The ticks that the request has waited already count towards both.
+        The ticks that the request has waited count towards both.
         """
         timed: object = request
         if not isinstance(timed, Timed):
@@ -303,10 +303,10 @@ class StreamExecution(TcpExecution):
     # ---- closing ---------------------------------------------------------------------------------
 
     def hang_up(self, node: str, close: Close, request: Request) -> Iterator[StepExecution]:
-        """Serve a `Close`. The closer is not told: its kernel has forgotten the connection.
+        """End a connection for a `Close` request, and queue "close" behind the peer's unread data.
 
-        The connection ends at once, and the peer finds "close" behind what it has yet to read.
-        There is a branch for each part of that data which may survive a reset.
+        Yield a branch for each part of that data which may survive a reset. The closing node is not
+        told: its kernel has forgotten the connection.
         """
         peer = close.other
         assert close.connection is not None
@@ -486,7 +486,7 @@ class StreamExecution(TcpExecution):
         # No news crosses a partition. The reader notices only if its own data goes unanswered.
         if self.is_cut(side.node, side.other):
             cause = "timeout" if side.reversed() in self.unanswered else "silence"
-        # The answer to a dial is never lost: without it, the dialler has no connection to lose.
+        # Never lose the answer to a dial: until it arrives, the dialler has no connection to break.
         kept = [each for each in remnants if each.messages or not begins_with_answer(messages)]
         return [Broken(each.number, each.messages, cause) for each in kept]
 

@@ -32,7 +32,7 @@ WILDCARD = {socket.AF_INET: "0.0.0.0", socket.AF_INET6: "::"}
 PROTOCOLS = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
 SERVICES = {"domain": 53, "http": 80, "https": 443}
 FIRST_ADDRESS = IPv4Address("10.0.0.1")
-# By IP version, where the addresses begin for nodes whose main address has the other version.
+# By IP version, the first address to make up for nodes whose main address has the other version.
 SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
 # The model-wide setting for how IPv6 is handled, followed by its values.
 IPV6: SettingKey = "", "ipv6"
@@ -104,12 +104,13 @@ def other_family(host: object) -> socket.gaierror:
 
 
 class Resolver:
-    """Translates between the nodes and what the program on the node `name` calls them."""
+    """Translates between node names and the host names and addresses that one program uses."""
 
     def __init__(self, name: str, nodes: Sequence[str], hosts: Mapping[str, str]) -> None:
         self.name = name
         self.hosts = {**{node: node for node in nodes}, **hosts}
-        # A node has the address that `hosts` gives it, so that it equals the configured one.
+        # If `hosts` maps an address to a node, use that address, as the program's configuration
+        # does.
         given = {node: host for host, node in reversed([*hosts.items()]) if parsed(host)}
         # The others get 10.0.0.1, 10.0.0.2 and so on, skipping what `hosts` has taken.
         free = (text for n in count() if (text := str(FIRST_ADDRESS + n)) not in self.hosts)

@@ -91,7 +91,7 @@ def note_timer(handle: asyncio.TimerHandle) -> None:
     """Tell the witness, if there is one, that the running code has set a timer."""
     if (witness := CURRENT.witness) is not None:
         clock = witness.program._loop.clock
-        # Only a timer that waits can fire in a later step.
+        # Record the timer only if it is pending. One that is due at once fires in no later step.
         if clock.timers.pending and (timer := clock.timers.pending[-1]).handle is handle:
             frames = running_frames(sys._getframe())
             place = place_in(frames)
@@ -172,7 +172,7 @@ class Witness:
         """
         owner = getattr(handle._callback, "__self__", None)
         subjects = [vars(owner)["_task"] if isinstance(owner, asyncio.Timeout) else owner]
-        # What the program's own callback does with its arguments is unknown.
+        # Look for a future only in the arguments of asyncio's callbacks, whose effect is known.
         if getattr(handle._callback, "__module__", None) in ("asyncio.futures", "asyncio.tasks"):
             subjects += handle._args
         tasks: list[Any] = self.unfinished_tasks()

@@ -51,7 +51,8 @@ class Remains:
     def __init__(self) -> None:
         # The attributes from before each crash. A crash runs no `finally` block.
         self.earlier_lives: list[object] = []
-        # The unfinished tasks. One that nothing refers to would otherwise end at a random moment.
+        # The unfinished tasks. Otherwise the collector would end an unreferenced task at some
+        # random moment.
         self.tasks: dict[int, asyncio.Task[Any]] = {}  # by address
         # `shared` swaps each program's globals in and out. `globals` has the containers that it
         # keeps for this copy.
@@ -101,9 +102,12 @@ class Copies:
                 gc.enable()
 
     def collect_if_due(self) -> None:
-        """Collect if enough new copies are held. Collect in full if the survivors have doubled."""
+        """Collect if enough new copies are held; in all generations if the survivors have
+        doubled.
+        """
         if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
-            # A survivor joins the oldest generation, whose collection visits the whole heap.
+            # Survivors are freed only by a full collection, which is slow: it visits the whole
+            # heap.
             old = self.survivors + len(self.unawaited)
             self.collect(is_full=old > 2 * (self.old_survivors + COPIES_PER_COLLECTION))
 
@@ -131,7 +135,10 @@ class Copies:
             self.old_survivors = self.survivors
 
     def let_go(self, address: int) -> weakref.ref[object]:
-        """Stop holding a copy. Its remains move into it, so that both live or die together."""
+        """Stop holding a copy, and return a weak reference to it.
+
+        Its `Remains` are stored on the copy, so that both live or die together.
+        """
         # Storing the entry in the copy makes a reference cycle. Otherwise a copy whose `main` has
         # returned would be freed at once, and leave old tasks to a later, unisolated collection.
         program, _ = entry = self.held.pop(address)

@@ -84,9 +84,9 @@ def report_failure(future: asyncio.Future[Any]) -> None:
 
 
 def warn_of_pending_tasks(loop: EndingLoop) -> None:
-    """Warn if `main` has just left tasks behind, in a program that is evidently no server.
+    """Warn if `main` returns while tasks are unfinished, unless the program is a server.
 
-    Here they go on running, so the check could miss that a real process loses their work.
+    The simulation lets these tasks go on, whereas a real process would lose their work.
     """
     if loop.stage or any(map(is_listening, loop.kernel.sockets.values())):
         return

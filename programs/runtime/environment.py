@@ -122,7 +122,7 @@ if hasattr(os, "uname"):
     REAL_SYSTEM = os.uname()
     ANSWERS["os.uname"] = system_names
 ENVIRONMENT = {name: for_programs(name, answer) for name, answer in ANSWERS.items()}
-# A program has an `os.environ` of its own, and no subprocess that could inherit the real one.
+# Make these calls do nothing: a program has its own `os.environ`, and starts no subprocess.
 ENVIRONMENT |= dict.fromkeys(("os.putenv", "os.unsetenv"), lambda node, *_: None)
 ENVIRONMENT["_frozen_importlib._find_and_load"] = import_unless_missing
 ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record

@@ -24,7 +24,10 @@ FORMER = 2
 
 
 def is_faithful() -> bool:
-    """Return whether a step is running in which the stand-ins behave as the real things do."""
+    """Return whether the running step uses the present simulation; False outside any step.
+
+    The first call also asks for a rebuild with the setting STAND_INS.
+    """
     if CURRENT.value is None:  # a property, an import or a finalizer
         return False
     precision = precision_of(CURRENT.value)

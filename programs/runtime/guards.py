@@ -104,15 +104,16 @@ class ProgramGuards(Guards):
 
     @override
     def tolerates(self, name: str) -> bool:
-        """Never let a call to the outside pass on trial, as the guards of a class node may."""
+        """Return False: a forbidden call is refused at once, and never allowed on trial."""
         return False
 
     @override
     def enter(self, frame: FrameType) -> None:
         """Inspect a function that is about to run, before the ordinary guards do.
 
-        Its calls of `type` are watched, in case it passes a clock reading. If it may use a set, the
-        verdict will say that only one order is tried. Code in INSTALLATION_MODULES is not guarded.
+        Watch its calls of `type`, which would reveal that the clock returns imitation floats. If it
+        may use a set, have the verdict say that only one order is tried. Code in
+        INSTALLATION_MODULES is not guarded.
         """
         # A clock reading only poses as a float, which `type(t)` would reveal.
         prepare(frame)
@@ -167,7 +168,7 @@ class ProgramGuards(Guards):
 
     @override
     def note_address_use(self, frame: FrameType) -> None:
-        """Allow `id()` in a program, and have the verdict say that one numbering was tried."""
+        """Allow `id()` in a program, and have the verdict say that other ids were not tried."""
         if (effects := RUNNING.effects) is None:
             super().note_address_use(frame)
         else:
@@ -179,8 +180,8 @@ class ProgramGuards(Guards):
     def hole_scope(self) -> Scope:
         """Return the rule that selects the warnings about behaviour that the guards cannot see.
 
-        It omits what the runtime simulates for programs, unless another class node needs the
-        warning.
+        If all nodes are programs, it omits warnings about what is simulated for them, such as
+        `os.environ`.
         """
         from .holes import MixedScope, ProgramScope  # slow to import
 
@@ -199,7 +200,7 @@ class ProgramGuards(Guards):
 
     @override
     def admit(self, watch: Watch, path: str) -> bool:
-        """Return False: no change to shared state may pass on trial, not even one to a cache."""
+        """Return False: a change to shared state, even a cache, is never allowed on trial."""
         return False
 
 

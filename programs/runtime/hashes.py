@@ -130,9 +130,10 @@ class ConstantHashes:
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
         """Return whether a set with these members iterates alike in every copy and process.
 
-        The freezer calls this for each set, and keeps a fixed order in the state. As a side effect,
-        members' classes that still hash by address are patched from now on. Once an order was not
-        fixed, every step is run twice, to notice if the order matters.
+        The freezer calls this for each set, and makes the order part of the state if it is fixed.
+        Members' classes that still hash by address are patched from now on. If the order may depend
+        on addresses, `has_loose_order` is set: every step then runs twice, to notice if the order
+        matters.
         """
         self.has_met_order |= len(members) > 1
         parts = [*hashed_parts(members)]
@@ -190,7 +191,7 @@ class ConstantHashes:
                 method(*arguments, **options)
 
         def constant_hash(instance: object) -> Any:
-            """Return 0 if the running program made this object. A reused address must not count."""
+            """Return 0 if the running program made this very object, and else its usual hash."""
             reference = self.current.get(id(instance))
             if reference is not None and reference() is instance:
                 return 0
@@ -235,7 +236,7 @@ def may_use_set(frame: FrameType, program_class: type) -> bool:
     for previous, each in pairwise(get_instructions(frame.f_code)):
         # `a.keys() - b` gives a set.
         is_view_operator = each.argrepr in ("-", "&", "|", "^") and names & {"keys", "items"}
-        # `x in {1, 2}` has a constant too, but no order.
+        # A frozenset constant counts, except in `x in {1, 2}`, where its order cannot matter.
         is_constant = type(previous.argval) is frozenset and each.opname != "CONTAINS_OP"
         is_call = (each.opname, each.argval) == ("LOAD_GLOBAL", "set")
         if each.opname == "BUILD_SET" or is_call or is_constant or is_view_operator:
@@ -252,7 +253,7 @@ def may_use_set(frame: FrameType, program_class: type) -> bool:
 
 
 def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:
-    """Replace `asyncio.all_tasks`, which builds its result in the order of addresses."""
+    """Return the tasks in a set with a repeatable order; asyncio's order depends on addresses."""
     # The loop's own table is in order of creation.
     tasks = {task for task in program._loop.unfinished_tasks().values() if not task.done()}
     tasks.update(asyncio.tasks.all_tasks(loop))  # those that were made without `create_task`
@@ -283,9 +284,10 @@ def reassign(objects: Objects, classes: dict[type, type]) -> None:
 
 
 def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
-    """Yield the objects that determine the hashes of a set's members, except None, str, int, bytes.
+    """Yield a set's members, unpacking tuples and weak references, whose contents give the hash.
 
-    Weak references and tuples are opened with the base class's methods, so no user code runs.
+    None, str, int and bytes are skipped. Only the base classes' methods are used, so no user code
+    runs.
     """
     for member in members:
         kind = type(member)

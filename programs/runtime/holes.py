@@ -28,7 +28,7 @@ LIST_IT = CodedWarning(
 
 
 class MixedScope(holes.Scope):
-    """Selects the warnings for a model with both programs and other nodes, which need them all."""
+    """Selects the warnings for a model that also has ordinary nodes, and so needs every kind."""
 
     def __init__(self, watch: SetWatch | None = None, unwatched: Container[int] = ()) -> None:
         """Store the `watch` that records the iterations over sets in programs' steps.
@@ -80,9 +80,9 @@ class ProgramScope(MixedScope):
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the user's functions, and the places where a library computes `hash(...) % n`.
 
-        The caller analyses the functions in full, and warns of the places, since hashes vary by
-        process. The sets of libraries need no analysis: the verdict states that each set has one
-        order.
+        The caller analyses only those functions in full. It warns of the places, since hashes vary
+        by process. A library's sets need no warning: the verdict already says that only one order
+        is tried.
         """
         libraries = [f for f in functions if origin_of(f.namespace) is not Origin.USER]
         places = [location(f.code, line) for f in libraries for line in sharding_uses(f)]

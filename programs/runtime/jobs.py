@@ -1,17 +1,16 @@
 """Run the calls that an asyncio program submits to a thread pool, without real threads.
 
-A real thread can be neither copied nor scheduled by the search. So each call, a *job*, waits in a
-list, and the search runs it in one piece at any later step. Only `ThreadPoolExecutor` is replaced;
-asyncio's code on top of it is unchanged.
+The search can neither copy nor schedule a real thread. So each call, a *job*, waits in a list, and
+runs in one piece at any later step. Only `ThreadPoolExecutor` is replaced, not asyncio's code on
+top of it.
 
-A job cannot be suspended. If it sleeps, it runs on, and its result is delayed instead. If it
-*dials* (calls a blocking `connect`), an exception aborts it. It runs again from its start when the
-peer has answered.
+A job cannot be suspended. A sleep returns at once, and delays the job's result instead. A *dial* (a
+blocking `connect`) aborts the job, which runs again from its start when the peer has answered.
 
-What the job did before the dial must not happen twice. If a second run changes nothing, the effects
-of the first run stay. Otherwise they are undone, so that only the dials happen before the job's
-last run. Undoing needs a *savepoint*, a costly record of the program before the run. So a node's
-jobs get savepoints only after one of them has needed undoing, which restarts the search.
+The work before the dial must not take effect twice. So unless repeating it changes nothing, the
+aborted run is undone, except for its dials. Undoing needs a *savepoint*, a costly record of the
+program before the run. Savepoints are made only once a job of that node has needed undoing, which
+restarts the search.
 
 `RUNNING.job` is set while a job's function runs, and lets it sleep and connect. The function runs
 in an empty `Context`, as in a new thread.
@@ -90,7 +89,7 @@ class Unanswered(BaseException):
 
 
 class Dial(NamedTuple):
-    """The data of a blocking `connect` that is kept after the job's run has been aborted."""
+    """The details of a blocking `connect`, kept after it has aborted the job's run."""
 
     address: Address
     begin: Callable[[], Socket]
@@ -123,7 +122,9 @@ class Job(Future[Any]):
 
     @property
     def pool(self) -> object:
-        """The job's executor, or the class `Workers`, whose instances all mean the default pool."""
+        """The job's thread pool. All `Workers` stand for the default pool, so they give that
+        class.
+        """
         return Workers if type(self.executor) is Workers else self.executor
 
     def initializer(self) -> Callable[[], object] | None:
@@ -152,8 +153,8 @@ class Job(Future[Any]):
     def cancel(self) -> bool:
         """Cancel the job, unless a thread has already begun it.
 
-        If the job has a worker, the search tries both cases. `Future.cancel` fails for a job that
-        is marked as running, so that job stays in the queue.
+        If a thread is free for the job, the search tries both cases. In the case that it has begun,
+        it is marked as running, so `Future.cancel` fails and the job stays in the queue.
         """
         may_have_begun = RUNNING.effects is not None and not self.is_lookup and self.has_worker()
         if may_have_begun and not self.running() and may_happen("job has begun", "job not begun"):
@@ -210,7 +211,7 @@ class Job(Future[Any]):
         return [each for each in (*self.answers, self.dial) if isinstance(each, Socket)]
 
     def begin_dial(self, run: JobRun) -> None:
-        """Begin the dial at which a run has stopped."""
+        """Start the connection attempt that has aborted `run`, and arrange its timeout."""
         assert run.unanswered
         address, begin, timeout = run.unanswered
         self.addresses += (address,)
@@ -218,9 +219,9 @@ class Job(Future[Any]):
         clock = self.loop.clock
         if not timeout or clock.is_patient or clock.is_timed:  # the job waits for the answer
             return
-        # If all programs share one clock, a timer models the timeout, so a run without delays has
-        # no timeout. Other clocks let any timer overtake a message anyway, as do traces of release
-        # 0.5, so there the dial may time out at once.
+        # If all programs share one clock, use a timer, so that the dial times out only if delayed.
+        # Otherwise, and in traces of release 0.5, any timer may overtake a message, so let the dial
+        # time out at once.
         if clock.precision.runs_overdue_timers:
             self.timer = self.loop.call_later(timeout, self.time_out, context=Context())
         else:
@@ -260,7 +261,8 @@ class Job(Future[Any]):
         """
         # The search may crash the program within the real run, but not within these trial runs.
         with nullcontext() if savepoint is None else watched_by(None):
-            # Unwinding has closed the connections of the run, which only undoing brings back.
+            # Aborting the run has closed any connections that it had, and only undoing restores
+            # them.
             if not run.has_connection and self.is_repeatable():
                 return
             if savepoint is None:
@@ -299,7 +301,9 @@ class Job(Future[Any]):
         return f"the executor job {name} dials, so it must run twice, but it {reason}"
 
     def finish(self, settle: Callable[[], None]) -> None:
-        """Give the future its outcome, and forget how it came about, so that states merge."""
+        """Complete the future, and delete the job's history so that it does not tell states
+        apart.
+        """
         self.leave_queue()
         self.end_dial()
         for dial in self.stand_ins():  # the final run has not used these connections
@@ -451,10 +455,10 @@ def job_name(call: Any) -> str:
 def set_job_timers(node: Node, effects: Effects, jobs: tuple[Job, ...]) -> None:
     """Set a node timer for each job that is ready to run, and cancel the other job timers.
 
-    A timer lets the search take a step that needs no message. Its name has the job's position in
-    `jobs`. A job only moves forward, so its timer eventually stays the same, and a fair execution
-    fires it. A timer in `effects.timers` is not set again, which would restart it. `Node`'s methods
-    are called because a program's overrides raise an error.
+    The search runs a job by firing its timer, which is named after the job's position in `jobs`.
+    Positions only decrease, so the name eventually stays the same, and a fair execution fires that
+    timer. A running timer is not set again, which would restart it. `Node`'s methods are called
+    because a program's overrides raise an error.
     """
     wanted = [f"{JOB}{position}>" for position, job in enumerate(jobs) if job.is_ready()]
     for name in [*effects.timers]:
@@ -504,7 +508,7 @@ def submit(node: JobOwner, executor: Any, function: Any, /, *arguments: Any, **o
 def shutdown(
     node: JobOwner, executor: Any, wait: bool = True, *, cancel_futures: bool = False
 ) -> None:
-    """Stand for `ThreadPoolExecutor.shutdown`. To wait means to run the remaining jobs now."""
+    """Replace `ThreadPoolExecutor.shutdown`. With `wait`, run the remaining jobs now."""
     executor._shutdown = True
     if cancel_futures:
         for job in reversed(node._loop.jobs):  # else each cancellation frees a worker for the next
@@ -515,7 +519,7 @@ def shutdown(
 
 
 def result(node: JobOwner, future: Future[Any], timeout: float | None = None) -> Any:
-    """Stand for `Future.result`. No other thread exists, so first run the awaited job or loop."""
+    """Replace `Future.result`. With no other thread, first run the job or loop that gives it."""
     if not future.done() and timeout is None and isinstance(future, Job):
         block(node._loop, lambda job: job is future, "Future.result")
     elif not future.done() and RUNNING.job is not None:

@@ -36,7 +36,7 @@ NETWORK_CODES = (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.ENETDOWN, errno.EN
 # A library's network errors, such as httpx's `TransportError`, seldom derive from `NETWORK_ERRORS`.
 # So class names are matched too.
 NETWORK_NAMES = re.compile(r"Connect(ion|Error)|Disconnect|Timeout|TransportError|ClientPayload")
-# The user's own code may log any exception on purpose, but hardly one of these.
+# Exceptions that suggest a bug. If the user's own code logs any other, that may be on purpose.
 MISTAKES = (ArithmeticError, AssertionError, AttributeError, LookupError, NameError, TypeError)
 EXEMPT = "{} may log a connection error or timeout, and go on"
 
@@ -67,9 +67,9 @@ LOG_STUBS: dict[str, Callable[..., Any]] = {
 
 
 def note_report(program: Any, given: object, reporter: FrameType) -> None:
-    """Pass a logged exception to `note_crash`, unless it seems to be caught on purpose.
+    """Report a logged exception through `note_crash`, unless it seems to be caught on purpose.
 
-    The exception is `given`, or else the one that is being handled.
+    If `given` is no exception, the one that is being handled is used.
     """
     error = given if isinstance(given, BaseException) else sys.exception()
     if error is None or error.__traceback__ is None:
@@ -125,9 +125,10 @@ def leaves(error: BaseException) -> Iterator[Exception]:
 def is_librarys_own(error: BaseException) -> bool:
     """Return whether one library function has both raised and caught `error` and its cause.
 
-    That is normal control flow: aiomqtt notices a late SUBACK so. `TypeError` and `AttributeError`
-    never count, since a user's handler with the wrong parameters or result raises them in the
-    calling function. Nor does a group, which holds the errors of other tasks.
+    That is normal control flow; aiomqtt, for example, detects a late reply that way. `TypeError`
+    and `AttributeError` give False, since the library may raise them by calling a user's handler
+    with the wrong parameters or result. So does an exception group, which holds other tasks'
+    errors.
     """
     if isinstance(error, TypeError | AttributeError | BaseExceptionGroup):
         return False

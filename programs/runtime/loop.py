@@ -56,7 +56,7 @@ ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program r
 
 
 class Forgetful(dict[Any, Any]):
-    """Replaces asyncio's weak table of transports, which would only add to the state."""
+    """A dict that stores nothing. It keeps asyncio's weak table of transports out of the state."""
 
     @override
     def __setitem__(self, key: object, value: object) -> None:
@@ -129,7 +129,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
         vars(socket).update(STAND_INS)
-        # Only a process that ends must close its asynchronous generators, and so list them.
+        # Track asynchronous generators only if the process may exit, and must then close them.
         on_first_use = self.note_generator if self.exits_with_main else None
         sys.set_asyncgen_hooks(on_first_use, self._asyncgen_finalizer_hook)
         try:
@@ -368,7 +368,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         The exception is ignored if a connection's handler has raised it because the client hung up.
         Any exception handler that the program has set is called too.
         """
-        # A future's finalizer reports under the key "future". Such a report counts only for a task.
+        # Ignore an exception that was never retrieved from a plain future; only a task's counts.
+        # Finalizers report both under the key "future".
         is_finalizer = "future" in context and not isinstance(context["future"], asyncio.Task)
         if asyncio._get_running_loop() is not self:  # a finalizer, outside this copy's steps
             return
@@ -401,7 +402,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     async def getaddrinfo(self, host: Any, port: Any, **options: int) -> Any:
         """Resolve a host name to a node. The search tries an immediate and a delayed answer."""
         lookup = partial(self.kernel.resolver.getaddrinfo, host, port, **options)
-        # Answer asyncio's own calls at once: they go on to wait anyway, mostly for a connection.
+        # Answer asyncio's own calls at once. A delay would add nothing, since they then wait
+        # anyway, mostly for a connection.
         if sys._getframe(1).f_code.co_name == "_ensure_resolved" or not is_slow_lookup():
             return lookup()
         return await self.look_up(lookup)
@@ -413,8 +415,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def look_up(self, lookup: Callable[[], object]) -> asyncio.Future[Any]:
         """Resolve a name in a later step, as asyncio does in a thread."""
         job = Workers().submit(lookup)  # queues it in `jobs`, as for the default executor
-        # A lookup changes nothing. So the verdict need not say that this job ran without a thread
-        # switch, and a cancellation need not also try the case that it has already begun.
+        # A lookup has no side effects. So the verdict need not say that it ran uninterrupted, and
+        # the search need not try that it had already begun when it was cancelled.
         job.is_lookup = True
         return asyncio.wrap_future(job, loop=self)
 

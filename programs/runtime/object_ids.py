@@ -43,7 +43,7 @@ def is_program_call(frame: FrameType) -> bool:
 
 
 def stable_id(program: Any, value: object) -> int:
-    """Return a repeatable number in place of `id(value)`. This stub applies from the first step."""
+    """Replace `id` by a repeatable number, from the first step on and without a restart."""
     is_own = is_program_call(sys._getframe(2))  # behind the stub's dispatcher
     return number_of(program, value) if is_own else REAL_ID(value)
 
@@ -67,8 +67,8 @@ def number_of(program: Any, value: object) -> int:
     Which object has which number is part of the state. The number of a freed object is reused.
     """
     references = handler_effects("id").references
-    # Classes and `constants`, the objects from import time, are shared by all copies. A table that
-    # was filled during an import has their real addresses.
+    # Keep the real addresses of classes and of objects from import time (`constants`). All copies
+    # share them, and a table filled during an import may already hold those addresses.
     if REAL_ID(value) in references.constants or isinstance(value, type):
         return REAL_ID(value)
     number = number_in(vars(program._loop).setdefault("numbered", []), value)

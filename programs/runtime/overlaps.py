@@ -30,7 +30,7 @@ MAX_PAUSED_STARTS = (
 
 
 class Pauses:
-    """The points at which one step may pause. `budget` is how many overlaps are left."""
+    """Decides whether the loop pauses within one step. `budget` is how many overlaps are left."""
 
     def __init__(self, loop: Loop, effects: Effects, budget: float, has_input: bool) -> None:
         self.loop = loop
@@ -39,8 +39,8 @@ class Pauses:
         self.is_first_step = effects.event == "start"
         # Remove `start_up`, so that it stays in the state only if this step pauses again.
         self.earlier_pause = loop.__dict__.pop("start_up", None)
-        # No input has used the first step's pause, so it is refunded, and may move to a later
-        # point.
+        # If no input came during the first step's pause, refund it, and allow a later pause
+        # instead.
         self.is_moving_pause = self.earlier_pause == "first pause" and not has_input
         if self.is_moving_pause:
             self.budget += 1
@@ -78,8 +78,8 @@ class Pauses:
             return True
         kernel = self.loop.kernel
         if not awaits_input(self.loop, self.serving):
-            # `serving` lags by one iteration, so that `start_server` can return first, and a plain
-            # server never pauses.
+            # A listening socket counts only from the next iteration on. That lets `start_server`
+            # return first, so a server that does nothing else never pauses.
             self.serving = {*kernel._fd_to_key}
             return False
         self.may_pause = False

@@ -63,15 +63,16 @@ class Precision(Caveats):
         self.tick: int | None = None  # the length of a timed model's tick, in microseconds
         self.has_common_clock = COMMON_TIME in (limits or ())
         self.runs_overdue_timers = OVERDUE_TIMERS in (limits or ())
-        # Set by an audit. Chooses what a clock returns: the plain number, or our object that
-        # imitates it.
+        # An audit sets this to choose whether a clock returns the plain number or our imitation of
+        # it.
         self.number: Callable[[float, float], float] | None = None
         self.exposed: set[str] = set()  # the nodes whose own code has got an imitation of a float
         # No time passes between timers unless the user sets `tick`. `readings` and `comparisons`
         # serve to warn of code that could notice that. Each key begins with a node's name.
         self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
-        # Dates need a `tick` only if both `first_date` and `date_decision` get set; see
+        # The user is advised to set `tick` if some date could really have been later
+        # (`first_date`), and some code branches on a date (`date_decision`); see
         # `time/decisions.py`.
         self.watches_dates = WATCHED_DATES in (limits or ())
         self.first_date = ""  # who has made an inexact date, and where
@@ -112,7 +113,10 @@ class Precision(Caveats):
         return (self.limits or {}).get(key, 0)
 
     def need(self, key: SettingKey, limit: int) -> None:
-        """Ask for a new build if the (node, setting) `key` is now below `limit`."""
+        """Ask for a new build in which the setting `key`, a (node, name), is at least `limit`.
+
+        Nothing happens if this build already has that much detail.
+        """
         if self.limits is not None and limit > self.limits.get(key, 0):
             needed = self.needed or NOTHING_LEARNED
             if limit > needed.runtime_settings.get(key, 0):  # a property may ask in every state

@@ -121,12 +121,12 @@ def read_token(token: Token[Any]) -> Iterable[object]:
 
 
 def read_reference(reference: weakref.ref[Any]) -> Iterable[object]:
-    """Return the target and the callback, bypassing whatever a subclass overrides."""
+    """Return a weak reference's target and callback, bypassing a subclass's overrides."""
     return weakref.ref.__call__(reference), vars(weakref.ref)["__callback__"].__get__(reference)
 
 
 def read_proxy(proxy: Any) -> Iterable[object]:
-    """Return the callback, if any, and the target, which only a bound method reveals."""
+    """Return a weak proxy's callback, if any, and its target, found through a bound method."""
     try:
         return *referents(proxy), proxy.__sizeof__.__self__
     except ReferenceError:  # the target has been freed

@@ -159,17 +159,18 @@ def stop(reason: str) -> NoReturn:
     if effects is not None:
         effects.refusal = effects.refusal or reason
         guards = effects.definition.guards
-        # Active guards report their own copy of the refusal. Put the node's name in it, since the
-        # handler's name, such as `receive`, would mean nothing to the user.
+        # If the guards are on, they report the refusal too. Give their message the node's name,
+        # since a handler's name, such as `receive`, would mean nothing to the user.
         if guards.is_hooked:
             guards.refusal = guards.refusal or f"{effects.name} {reason}"
     raise Refused(reason)
 
 
 def is_forbidden() -> bool:
-    """Return whether to refuse the current call: a program makes it, and not through `platform`.
+    """Return whether the current call comes from a program's step, and so must be refused.
 
-    `platform` may start a subprocess, but only for facts that stay the same during a check.
+    Calls through `platform` are allowed: its subprocesses only find facts that stay the same during
+    a check.
     """
     if THIS_THREAD.program_rule is None:  # only `refusing` sets it
         return False

@@ -59,7 +59,7 @@ class Sighting:
 
 
 def harmless_purposes(members: Sequence[Any]) -> Iteration:
-    """Return the uses of a set (CANCEL, GATHER) for which its order cannot matter."""
+    """Return which of cancelling and gathering these tasks has the same effect in any order."""
     purposes = Iteration(0)
     if not all(issubclass(type(member), asyncio.Task) for member in members):
         return purposes
@@ -119,7 +119,7 @@ def before_pop(members: Any) -> None:
 @cache
 def visible_iterations() -> frozenset[Iteration]:
     """Return the kinds of iteration that a `SetWatch` can see. `pop` needs the C extension."""
-    # This name makes it count as user code.
+    # The module name "<probe>" makes the lambda count as user code.
     pop = eval("lambda s: s.pop()", {"__name__": "<probe>"})
     watch = SetWatch()
     with watch.applied():

@@ -171,7 +171,7 @@ def lent_functions() -> dict[int, int]:
 
 
 def program_classes(kind: type = local) -> Iterator[type]:
-    """Yield `local` and its subclasses, each of which has slots of its own."""
+    """Yield `local` and its subclasses, except the checker's. Each has C slots to redirect."""
     if module_origin(kind.__module__) is not Origin.CHECKER:
         yield kind
         subclasses: list[type] = type.__subclasses__(kind)

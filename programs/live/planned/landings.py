@@ -23,7 +23,7 @@ INPUTS = (Rank.JOB, Rank.MESSAGE, Rank.TIMER)
 
 
 def landings(hold: Hold, natural: Event, schedule: Schedule) -> Iterator[Event]:
-    """Yield the held events that may arrive just before `natural`, the event that is next."""
+    """Yield the delayed events that may arrive just before `natural`, the next event due."""
     if schedule.now < hold.end or natural.rank not in INPUTS:
         return
     for held in filter(hold.covers, schedule.events):
@@ -42,9 +42,10 @@ def is_rival(natural: Event, held: Event, hold: Hold, schedule: Schedule) -> boo
 
 
 def may_overlap(late: Event, rival: Event) -> bool:
-    """Return whether a delayed input may overlap `rival` without counting as a second deviation.
+    """Return whether a delayed input may overlap `rival` and still count as a single delay.
 
-    It may if both bring data or a job's result, or if `rival` is a timer and `late` is no attempt
+    To overlap is to arrive while the receiver still handles the other input. This is allowed if
+    both bring data or an executor job's result, or if `rival` is a timer and `late` is no attempt
     to connect. Overlaps with opening or closing connections would multiply the runs for little
     gain.
     """
@@ -68,7 +69,7 @@ def followers(hold: Hold, late: Event, schedule: Schedule) -> list[Event]:
 
 
 def merges(hold: Hold, late: Event, schedule: Schedule) -> Iterator[Event]:
-    """Yield the step that delivers a late write with those that have caught up with it."""
+    """Yield the step that delivers a delayed write together with the writes queued behind it."""
     if schedule.lister.queued(hold.source) <= hold.queued:
         return
     for event in schedule.events:

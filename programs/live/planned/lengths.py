@@ -1,15 +1,15 @@
-"""Choose further lengths to try for an injected delay, between the deadlines of two timers.
+"""Choose which lengths to try when the search delays an input of an asyncio program.
 
 A late message may start a timer, such as a lease. A longer delay shifts that timer too. So each
 length is tried at which the new timer fires just after a timer that was already running.
 
-A token that expires by `time.monotonic()` has no timer to show when a delay begins to matter. Nor
-can the comparison be watched: it may compare dates, or be made in C. So if a program reads its
-clock after a delay, the longest delay is tried in each *span* in which no new timer fires. That
-finds whatever goes wrong from some length on.
+A token that expires by `time.monotonic()` has no timer, and its comparison cannot be watched: it
+may compare dates, or be made in C. So if a program reads its clock after a delay, the longest delay
+is tried in each *span*, a range of lengths in which no further timer fires. That finds any bug that
+occurs from some length on.
 
-A bug may also need a length in between, as when a server frees a lease after 3 s and its holder
-uses it for 5 s. Such a window usually begins where the programs change their *reaction*: what they
+Other bugs need a length within a window, as when a server frees a lease after 3 s and its holder
+uses it for 5 s. The window usually begins where the programs change their *reaction*: what they
 send and await before time passes again. So a span is bisected if its ends have different reactions.
 """
 
@@ -33,8 +33,8 @@ REACTION_STEPS = 20
 # Bisection ends when two lengths differ by at most this fraction, or by at most LEAST_WIDTH.
 RESOLUTION = 0.02
 LEAST_WIDTH = MICROSECONDS // 100
-# How often a bisection may go on in both halves. If every length has a different reaction, the
-# messages contain the time in a form that TIMESTAMPS misses.
+# How often a bisection may go on in both halves. The limit is needed if messages contain the time
+# in a form that TIMESTAMPS misses, since every length then has a different reaction.
 MAX_FORKS = 2
 TIMESTAMPS = re.compile(rb"\d+(?:[.:]\d+)+|\d{4,}|[\w+/-]{24,}")  # or tokens that contain one
 
@@ -65,8 +65,8 @@ class Reactions:
         self.reading_count = self.precision.reading_count
         self.last_reading = 0  # the number of the last step that read a clock
         self.pending: list[Sequence[Event]] = [schedule.events]
-        self.waits: set[int] = set()  # the positions from which time has passed
-        self.set_at = dict.fromkeys(schedule.timers, 0)  # the first position that has each timer
+        self.waits: set[int] = set()  # the step counts after which time passed
+        self.set_at = dict.fromkeys(schedule.timers, 0)  # the step count when each was set
         self.fired: list[Timer] = []
 
     def note(self, event: Event) -> None:
@@ -104,7 +104,9 @@ class Reactions:
         return None if by_timer is None else plan.with_length(min([by_timer, *shifted]))
 
     def shifts(self, lengthening: Lengthening) -> Iterator[int]:
-        """Yield the lengths at which a timer that the late input starts passes an older one."""
+        """Yield each delay length that makes a timer started by the late input fire just after an
+        older timer.
+        """
         _, position, began, ended, *_ = lengthening
         older = [timer for timer in self.fired if self.set_at[timer] <= position]
         for timer in self.fired:
@@ -117,7 +119,7 @@ class Reactions:
         return is_started and timer.site not in plan.habits.beats
 
     def awaited(self, lengthening: Lengthening) -> list[Timer]:
-        """Return the pending timers that, if they fire, may give `shifts` more lengths to yield."""
+        """Return the pending timers whose firing may reveal more delay lengths for `shifts`."""
         pending = [*self.schedule.timers]
         timers = [*self.fired, *pending]
         shifted = [timer for timer in timers if self.is_shifted(timer, lengthening)]

@@ -1,8 +1,8 @@
-"""End a run early when it reaches a state whose future is known.
+"""End a run of asyncio programs early if it reaches a state whose future is known.
 
-Each idle state (a *visit*) is looked up among the states of earlier runs, in `known_states.py`. It
-is also compared with this run's own earlier states. If a state recurs and no program has used the
-time in between, it will recur for ever, so nothing new lies ahead.
+A *visit* is a state of the run in which the programs are idle. Each is looked up among the states
+of earlier runs (`known_states.py`), and among this run's earlier visits. If a state recurs and no
+program has used the time in between, it will recur for ever, so nothing new lies ahead.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from .lengths import Lengthening, Reactions
 from .plans import End
 from .routine import Routine
 
-# To fingerprint LEAST_SIZE objects costs about as much as one step, and a run that meets a known
-# state usually does so early. So a run may read BUDGET objects: 24 small states, or fewer large
-# ones.
+# A run may read BUDGET objects to fingerprint its states: 24 small states, or fewer large ones.
+# Reading LEAST_SIZE objects costs about one step, and a run that meets a known state usually does
+# so early.
 LEAST_SIZE = 500
 BUDGET = 24 * LEAST_SIZE
 
 
 class Position(NamedTuple):
-    """A run's counters in one state. The difference between two positions gives a `Leg`."""
+    """A run's counters at one visit. Subtracting two gives what happened in between, a `Leg`."""
 
     steps: int
     clock_uses: object
@@ -54,7 +54,7 @@ class Lookout:
         self.visits: list[Visit] = []
         self.positions: list[Position] = []  # of the visits
         self.legs: list[Leg] = []
-        self.fit: set[int] = set()  # indices of visits in a cycle that pass as final states
+        self.fit: set[int] = set()  # the visits in a cycle that pass the checks of final states
         self.future: Future | None = None  # of the last visit, once that is known
         self.is_cycle = False
 
@@ -105,7 +105,7 @@ class Lookout:
         return visit
 
     def context(self) -> object:
-        """Return what decides the future besides the state: the schedule, and what is sought."""
+        """Return a key for all else that decides a run's future, such as the properties checked."""
         observer = self.run.observer
         habits = [sorted(each) if type(each) is frozenset else each for each in self.habits]
         start_up = self.alternatives.start_up
@@ -140,7 +140,7 @@ class Lookout:
         )
 
     def cycle_start(self) -> int | None:
-        """Return the index of an earlier visit of this state, with no use of the time since."""
+        """Return the index of an earlier visit to this state, unless the time was used since."""
         state = self.visits[-1].fingerprint.timeless
         for index in reversed(range(len(self.legs))):
             if state is None or self.legs[index].uses_time:
@@ -152,8 +152,8 @@ class Lookout:
     def suspect(self, first: Visit) -> bool:
         """Mark each `eventually_always` property that is unmet in the cycle as suspected to fail.
 
-        Return whether any property is suspected. The cycle begins at `first`. A `leads_to` may get
-        its response in each round, so it is left to `Goals`.
+        Return whether any property is suspected. The cycle begins at the visit `first`. A
+        `leads_to` property may be answered in each round, so `Goals` judges it instead.
         """
         goals = self.goals
         last = self.visits[-1]
@@ -167,8 +167,8 @@ class Lookout:
         """Return whether repeating the cycle `leg` would find nothing and propose no new run."""
         if leg.unmet_for or not self.visits[-1].can_skip(leg):
             return False
-        # Stop only if all timers are known to be endless. Only a run of full length can establish
-        # that, and later runs need to know.
+        # Stop only if all timers are known to recur for ever. Otherwise run to full length, which
+        # alone can show that, for the benefit of later runs.
         timers = {*leg.fired, *((t.node, t.site) for t in self.schedule.timers)}
         endless = self.habits.endless
         return all(site in endless for _, site in timers)
@@ -186,7 +186,7 @@ class Lookout:
         return not observer.quiescent or self.fit.issuperset(range(first + 1, len(self.visits)))
 
     def finish(self, end: End) -> None:
-        """Note the end of an execution that has run all the way."""
+        """Record how a run that was not cut short has ended, as the future of its last visit."""
         if self.visits:
             self.future = Future(self.last_leg(), end, is_whole=end is End.REST)
 

@@ -24,7 +24,7 @@ from roamcheck.programs.timing import LONG_DELAYS
 
 # A delay counts as one more deviation for each of these lengths that it exceeds.
 DELAY_LIMITS = tuple(seconds * MICROSECONDS for seconds in LONG_DELAYS)
-# A timer of 10 s is no long delay, even if readings of the clock have moved it a little.
+# Slack for DELAY_LIMITS, so that 10 s is no long delay even if clock readings add a little.
 TOLERANCE = 1_000
 LONGEST_DELAY = 100_000 * MICROSECONDS  # the longest delay tried without a timer; over a day
 Port = tuple[str, int]  # a node, and a port number
@@ -53,7 +53,7 @@ class Take(NamedTuple):
 
     point: Point
     key: EventKey | None
-    kinds: tuple[DeviationKind, ...] = ()  # none for the input that arrives in an overlap
+    kinds: tuple[DeviationKind, ...] = ()  # empty for an input that arrives at a paused program
     script: Script = ()
     wait: int = 0  # the time that passes first, so that a timer comes due
     length: int = 0  # of a crash or partition
@@ -72,7 +72,10 @@ class Delay(NamedTuple):
 
 
 class Appointment(NamedTuple):
-    """A time at which to try deviations, as when a slow timer fires; see `appointments.py`."""
+    """A later period, as when a slow timer fires, in which deviations are tried again.
+
+    See `appointments.py`.
+    """
 
     first: int  # the time from which there are deviations again
     last: int  # no run ends before this time
@@ -86,9 +89,10 @@ class Appointment(NamedTuple):
 
 
 class Prolong(NamedTuple):
-    """A move that continues a run in which only endless loops are left.
+    """A move that continues a run which would otherwise end, as only endless loops are left.
 
-    So some level tries deviations in each round. With an `appointment`, the move costs nothing.
+    Repeating it lets the search reach any later round, at a higher level. With an `appointment`,
+    the move adds nothing to the level.
     """
 
     point: Point
@@ -126,7 +130,7 @@ class Trial(NamedTuple):
 
 
 class Span(NamedTuple):
-    """The tried lengths on either side of a delay's length. `longer` is set only in a bisection."""
+    """The nearest shorter and longer delays tried so far. `longer` is set only in a bisection."""
 
     shorter: Trial
     longer: Trial | None = None
@@ -143,7 +147,7 @@ class Cycle(NamedTuple):
 
 
 class Echo(NamedTuple):
-    """Marks a plan as one of a `family` that makes the same deviation in each round of a cycle."""
+    """Marks a plan as one of a `family`, whose plans make one deviation in different rounds."""
 
     family: int
     cycle: Cycle
@@ -170,7 +174,8 @@ class IdleState(NamedTuple):
 
         Return None if the state does not fit the cycle.
         """
-        # A new timer that happens to share a fixed deadline would not do so in another round.
+        # Reject a timer that was set during the cycle and is due at a fixed deadline. That is a
+        # coincidence, which other rounds would not repeat.
         is_new = any(since > cycle.began and due in cycle.fixed for since, due in self.timers)
         if self.pattern is None or self.now >= cycle.until or is_new:
             return None

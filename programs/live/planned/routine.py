@@ -43,9 +43,10 @@ class Routine:
         bound: Bound,
         appointment: Appointment | None = None,
     ) -> None:
-        """Begin to watch now. Pass `appointment` if the run has just gone ahead to one.
+        """Begin to watch the run's timers.
 
-        The run then does not wait for distant timers, which later jumps of the clock will reach.
+        Pass `appointment` if the run has just skipped ahead to such a period of interest. It then
+        does not wait for distant timers, which later jumps of the clock will reach.
         """
         self.appointment = appointment
         self.bound = bound
@@ -62,7 +63,7 @@ class Routine:
         self.last_serial = 0  # the highest serial of any message or job so far
         self.is_repeating = False  # whether the present round only repeats earlier rounds
         self.approaches = Approaches(self.whole)
-        # When the run would have ended, had it not waited for a count to reach its limit.
+        # When the run would have ended, had it not waited for a program's counter to reach a limit.
         self.calm_time: int | None = None
         # The run goes on until this time, even if it is long enough by then.
         self.awaited_until = appointment.last if appointment else -1
@@ -106,7 +107,7 @@ class Routine:
                 self.quiet.rounds[key] += 1
 
     def note_traffic(self) -> None:
-        """Clear `is_repeating` if a pending message has been seen at most ROUNDS times.
+        """Mark this round as no repetition if a pending message was seen at most ROUNDS times.
 
         A loop may send only in every fifth round, so messages are counted apart from timers.
         """
@@ -124,7 +125,10 @@ class Routine:
                 self.sending.update((timer.node, timer.site) for timer in fired)
 
     def starved(self) -> Timer | None:
-        """At the end, return a timer of ordinary length that faster ones have kept from firing."""
+        """Return a timer that is pending at the run's end, though neither endless nor very long.
+
+        Faster timers have then kept it from firing.
+        """
         if self.calm_time is not None:  # pending timers may date from after the usual end
             return None
         timers = (timer for timer in self.schedule.timers if timer.duration <= DELAY_LIMITS[-1])
@@ -133,7 +137,8 @@ class Routine:
     def has_seen(self, timer: Timer) -> bool:
         """Return whether a timer is just one more round of a loop, or a timeout that a loop renews.
 
-        The site alone does not tell: the same line may set a much longer timer, or stop renewing.
+        Its site, the line that set it, is not enough to tell: the same line may set a much longer
+        timer, or stop renewing.
         """
         latest = max(self.last_round.values(), default=self.whole.began)
         is_recent = timer.due - timer.duration >= (self.whole.began + latest) // 2
@@ -150,7 +155,7 @@ class Routine:
         return self.is_routine(timer)
 
     def end_before(self, event: Event, is_holding: bool) -> End | None:
-        """Return how the execution ends instead of taking this event, if it does."""
+        """Return why the run ends before `event`, or None if it goes on."""
         is_calm = not is_holding and self.only_repeats(event)
         is_at_bound = self.is_at_bound()
         if not is_calm and not is_at_bound:
@@ -161,10 +166,9 @@ class Routine:
         return End.CALM if is_calm and (self.calm_time or not is_at_bound) else End.STEP_BOUND
 
     def awaits_limit(self, event: Event) -> bool:
-        """Return whether the run must go on because a count may yet reach its limit.
+        """Return whether the run must go on because a program's counter may yet reach a limit.
 
-        A run that knows no endless loops does not wait, since it is repeated once it has found
-        them.
+        The result is False while no endless loops are known: the run is repeated once they are.
         """
         now = self.schedule.now
         if not self.habits.has_loops or self.whole.steps >= self.bound.last_step:
@@ -173,7 +177,7 @@ class Routine:
         return is_within_round or now < self.habits.last_trend or self.approaches.is_awaiting(now)
 
     def only_repeats(self, event: Event) -> bool:
-        """Return whether the execution may end instead of taking this event."""
+        """Return whether the run may end before `event`, having long done nothing but repeat."""
         schedule = self.schedule
         if self.appointment is not None and schedule.now < self.appointment.last:
             return False
@@ -216,7 +220,7 @@ class Routine:
         return self.bound.is_reached(whole.steps, seconds, is_awaiting)
 
     def habits_at_bound(self) -> Habits:
-        """Return the habits, extended by the timers and traffic that still recur at the bound."""
+        """Return the habits, plus the timers and traffic that still recur at the length bound."""
         now = self.schedule.now
         last_quarter = self.whole.began + LAST_QUARTER * (now - self.whole.began)
         active = {key for key, time in self.last_round.items() if time >= last_quarter}

@@ -31,7 +31,7 @@ class StartUp:
 
     def update(self, events: Sequence[Event]) -> None:
         early = [event for event in events if self.is_early(event)]
-        # A waiting client's timers wait too, unless other nodes are waiting for it to listen.
+        # Hold back a waiting client's timers too, unless others wait for that client to listen.
         clients = {event.source[0] for event in early} - {event.node for event in early}
         timers = [event for event in events if event.rank is Rank.TIMER and event.node in clients]
         self.early = {event.key for event in (*early, *timers)}

@@ -44,10 +44,10 @@ class Traffic:
         return counts
 
     def last_news(self) -> int:
-        """Return the time of the last new message, or -1 if it lies in the run's second half.
+        """Return when the last new message came, or -1 if new ones came in the run's second half.
 
-        Numbered messages are all new. In that case, messages that differ only in numbers count as
-        equal.
+        Sequence numbers make every message new. So before returning -1, try again, counting
+        messages that differ only in numbers as equal.
         """
         middle = (self.began + self.schedule.now) // 2
         exact = max(map(min, self.times.values()), default=-1)

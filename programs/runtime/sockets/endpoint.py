@@ -244,7 +244,7 @@ class Socket(Options):
             raise failure(errno.EINVAL)
         overlapping = []
         for other in self.kernel.bound(self.type, port):
-            # An earlier run of this job may have left `other`, to connect for this very socket.
+            # `other` is no conflict if it dials on this socket's behalf; see `prepare_dial`.
             if RUNNING.job and other in RUNNING.job.job.stand_ins():
                 continue
             is_same_host = host == other.host or not host or not other.host
@@ -521,10 +521,10 @@ class Socket(Options):
         return max(room, 1)
 
     def _write(self, data: bytes, flags: int) -> int:
-        """Send as much as there is room for, in one or two parts, and return how much that is.
+        """Send as much as the window allows, in one or two segments, and return the bytes sent.
 
-        Once the peer has read one window, most of the rest goes at once: a round trip for each
-        window would multiply the states.
+        Once the peer has read the first window of a long write, most of the rest is sent at once. A
+        round trip for each window would multiply the states.
         """
         kind: Kind = "data"
         length = len(data)
@@ -538,7 +538,8 @@ class Socket(Options):
             kind = "last data"
             self.is_full = True
             if self.connection:
-                # Otherwise each small write that has filled the window would take its own step.
+                # Join the small writes that have filled the window, or each would take its own
+                # step.
                 self.kernel.merge_writes(self.connection)
         cut = self._choose_cut(
             len(data), is_first=not self.has_reopened, is_last=len(data) == length
@@ -563,7 +564,7 @@ class Socket(Options):
         program gets only one (`has_split`), which the verdict states.
         """
         segment = self.kernel.sizes.tcp_segment
-        # Real loopback segments are large.
+        # A write within one node is by default not split, since real loopback segments are large.
         is_loopback = self.partner and segment == REAL_SIZES.tcp_segment
         if length <= segment or is_loopback or self.silent_peer or self.kernel.has_split:
             return 0
@@ -666,7 +667,7 @@ class Socket(Options):
             kind = "reset" if may_happen("reset", END_OF_FILE) else "close"
         if kind == "silence" and self.sends_probes():  # unanswered probes reveal a partition
             kind = "timeout"
-        # All writes in flight at once, too many to try each grouping.
+        # A `Burst` joins all writes in flight, when there are too many to try each grouping.
         if isinstance(segment, Burst):
             self.kernel.assume(f"a read of {{}} gets at most {MAX_JOINED} writes, or all in flight")
         if kind in DATA and self.has_eof:
@@ -690,7 +691,7 @@ class Socket(Options):
             self.has_eof = True
         elif kind == "close notify":
             self.has_eof = True
-            # No TLS layer will answer, so do it here.
+            # If no TLS layer will answer the peer's "close notify", the socket does so itself.
             if not self.has_tls and not self.has_sent_eof:
                 self._transmit(Segment("eof"))
         elif kind == "notify unread":
@@ -774,7 +775,8 @@ class Socket(Options):
     def _require_connected(self) -> None:
         """Raise ENOTCONN unless the socket is connected.
 
-        The search also tries that a pending reset or final acknowledgement arrives just before.
+        If a reset or the final acknowledgement is under way, the search also tries the case that it
+        arrives now and ends the connection.
         """
         self._require_open()
         self._expect_reset()
@@ -807,7 +809,8 @@ class Socket(Options):
         """
         if self._may_block(flags):
             advice = f"it blocks the event loop; use setblocking(False) and loop.sock_{call}"
-            # In a library such as paho, the user can only move the whole call.
+            # A `connect` may lie inside a library such as paho, so the user can only move the whole
+            # call.
             if call == "connect":
                 advice += ", or make the call through asyncio.to_thread"
             refuse(f"socket.{call}", advice if RUNNING.job is None else JOB_WAITS)

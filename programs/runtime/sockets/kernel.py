@@ -246,13 +246,17 @@ class Kernel(selectors._BaseSelectorImpl):
         return lowest(FIRST_PORT, used | self.dials.keys())
 
     def release_port(self, sock: Socket) -> None:
-        """Keep the next `free_port` from returning the assigned port of a socket that closes."""
+        """Note a closing socket's port, if the kernel assigned it, so the next `free_port` skips
+        it.
+        """
         is_assigned = 0 <= sock.port - FIRST_PORT < ASSIGNED_PORTS
         if is_assigned and not self.bound(sock.type, sock.port) and not self.is_former():
             self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
 
     def receivers(self, kind: int, segment: Segment) -> list[Socket]:
-        """Return the sockets with a segment's port and version of IP, whatever their address."""
+        """Return the sockets on a segment's target port that speak its IP version, at any
+        address.
+        """
         return [s for s in self.bound(kind, segment.target) if s.speaks(segment.ip_version)]
 
     def listener(self, dial: Segment) -> Socket | None:
@@ -486,7 +490,8 @@ class Kernel(selectors._BaseSelectorImpl):
     def _assume_noticed(self, crashed: str) -> None:
         """Have the verdict state the assumption that peers notice the crashes of a node.
 
-        That holds only if the machine keeps running, to close connections and refuse new ones.
+        In reality they do so only if its machine keeps running, and so closes connections and
+        refuses new ones.
         """
         precision_of(handler_effects("socket")).assume(crashed, CRASH_NOTICED)
 
@@ -513,9 +518,10 @@ class Kernel(selectors._BaseSelectorImpl):
         """
 
         def takes(sock: Socket) -> bool:
-            """Return whether a socket takes this segment.
+            """Return whether a socket accepts this datagram.
 
-            A connected socket takes only its peer's. Any other takes all data, but no error.
+            A connected socket accepts only its peer's. Any other accepts all but "undeliverable"
+            replies.
             """
             if sock.peer is None:
                 return segment.kind != "undeliverable"

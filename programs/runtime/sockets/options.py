@@ -77,7 +77,9 @@ class Options(ConnectionState):
         return False
 
     def setsockopt(self, level: int, option: int, value: Any, size: int = 0) -> None:
-        """Store an option. Sorting keeps the order of the calls out of the state."""
+        """Store an option. Options are kept sorted, so the order of calls does not change the
+        state.
+        """
         self._require_open()
         if option in SOURCE_FILTERS.get(level, ()):
             advice = "this multicast option is not modelled; join with IP_ADD_MEMBERSHIP"
@@ -148,7 +150,7 @@ class Options(ConnectionState):
             raise failure(errno.EBADF)
 
     def _is_abortive(self) -> bool:
-        """Return whether SO_LINGER is on, with no time to linger."""
+        """Return whether `close` resets the connection, as SO_LINGER with a time of 0 asks."""
         linger = dict(self.options).get((socket.SOL_SOCKET, socket.SO_LINGER), b"")
         half = len(linger) // 2  # the bytes of `struct linger`: on or off, then the seconds
         return any(linger[:half]) and not any(linger[half:])

@@ -28,15 +28,15 @@ REAL_SIZES = Sizes()
 
 
 def early_cuts(length: int, segment: int) -> list[int]:
-    """Return the lengths that the first part of a write may have."""
+    """Return the offsets near a write's start at which it may be split: multiples of `segment`."""
     return [*range(segment, min(length, max(segment, MAX_CUT) + 1), segment)]
 
 
 def bulk_write(length: int, window: int) -> int:
     """Return how many bytes of a long write to accept, once the peer has read its beginning.
 
-    A round trip for each window would multiply the states by the length. So the middle travels in a
-    few large parts. The end is held back, so the sender still waits if the peer stops reading.
+    Accepting one window at a time would add states for each window. So most of the data is accepted
+    at once. The end is held back, so the sender still waits if the peer stops reading.
     """
     # Hold back more than `LOW_WATER` if possible, or else `drain` would not wait for the rest.
     held_back = max(length // 16, LOW_WATER + 1, window) if length > LOW_WATER + 1 else window

@@ -192,9 +192,10 @@ class PlainSession:
     do_handshake = verify_client_post_handshake = compression = do_nothing
 
     def getpeercert(self, binary_form: bool = False) -> object:
-        """Return what Python returns if certificates are not verified. Any other answer is unknown.
+        """Return the peer's certificate in the cases where Python's answer is known to be empty.
 
-        Without verification, a server asks for no certificate, and a client decodes none.
+        Without verification, a server gets None, and a client gets {} unless it asks for
+        `binary_form`. Other cases go to `unknown`.
         """
         if self.context.verify_mode == ssl.CERT_NONE:
             if self.server_side:

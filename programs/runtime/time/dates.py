@@ -52,9 +52,9 @@ def is_date(value: object) -> bool:
 
 
 def has_fields(value: object) -> bool:
-    """Return whether `value` is a date object, or a text that contains nothing but a date.
+    """Return whether each attribute or slice of `value` would be a part of a date.
 
-    Any attribute or slice of such a value is then a part of the date.
+    That holds for a date object, and for a text that contains nothing but a date.
     """
     if issubclass(type(value), DATE_CLASSES):
         return True

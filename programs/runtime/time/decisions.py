@@ -46,7 +46,7 @@ CONVERTERS = (
     *("json.", "email.", "gzip.", "_strptime.", "calendar.", "copy.", "dataclasses.", "re._"),
     *("sqlite3.", "sqlalchemy.", "importlib.", "_frozen_importlib", "wsgiref.handlers."),
 )
-# These attributes of a date give either a recognizable date, or nothing about the time.
+# Reading these attributes is no decision: they give a recognizable date, or nothing about the time.
 KEEPING = {
     *("isoformat", "strftime", "ctime", "timestamp", "timetuple", "utctimetuple", "date", "time"),
     *("astimezone", "replace", "tzinfo", "tzname", "utcoffset", "dst", "fold", "__class__"),
@@ -88,7 +88,7 @@ def formats_field(argument: str, value: object, pattern: object) -> bool:
 
 
 def computes(symbol: str, left: object, right: object) -> bool:
-    """Return whether a binary operator is a decision. Shifting or rescaling a date is none."""
+    """Return whether a binary operator compares or dissects a date, unlike adding or rescaling."""
     operator = symbol.removesuffix("=")
     if operator == "[]":
         return subscripts(symbol, left, right)

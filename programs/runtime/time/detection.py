@@ -78,7 +78,7 @@ class Watchable(ExitStack):
 
 
 def watch(clock: Source) -> None:
-    """Until the step ends, tell the clock if code may have recognized one of its readings."""
+    """Until the step ends, tell `clock` if code may have told a reading from a real number."""
     if WATCHED.step is None or WATCHED.clock is not None:
         return
     WATCHED.clock = clock
@@ -139,7 +139,8 @@ def clock_tool() -> int | None:
     """Register with `sys.monitoring`, once. Return the tool's id, or None if none is free."""
     tool = claim_tool("roamcheck clock", CALL=on_call, RAISE=on_raise)
     if tool is not None:
-        # This stays on, since each change makes Python discard its specialized bytecode.
+        # RAISE events stay on for good, since each change makes Python discard its specialized
+        # bytecode.
         MONITORING.set_events(tool, MONITORING.events.RAISE)
     return tool
 

@@ -31,7 +31,7 @@ TRACE = "roamcheck-traces/letters.empty.jsonl"
 SHOW_SEED = """
 import sys, types
 from roamcheck.checker.support.hash_seed import hash_seed
-sys.modules["roamcheck.app.cli"] = types.SimpleNamespace(main=lambda: print(hash_seed()))
+sys.modules["roamcheck.app.cli.group"] = types.SimpleNamespace(main=lambda: print(hash_seed()))
 from roamcheck.app.cli.launcher import main
 main()
 """

@@ -64,6 +64,6 @@ def test_a_trace_is_sent_to_replay():
         load(Path(__file__).parents[2] / "compat/samples/0.2.0/crossing.deaf.jsonl")
 
 
-def test_a_hunt_of_a_fixed_network_is_sent_to_search():
-    with pytest.raises(UsageError, match="use `search`"):
+def test_a_hunt_of_a_fixed_network_refuses_a_size():
+    with pytest.raises(UsageError, match="leave --nodes out"):
         hunt(lambda: None, nodes=2)

@@ -50,7 +50,7 @@ def test_a_pass_names_its_scopes_bounds_and_unfired_moves():
     assert result.ok
     assert result["delivered"].cells()[0] == "holds (bounded)"
     text = " ".join(str(result).split())
-    assert "explored): 1 broker, 1 subscriber, 1 filter, 1 event; 2 concurrent moves" in text
+    assert "explored: 1 broker, 1 subscriber, 1 filter, 1 event; 2 concurrent moves" in text
     assert "1 event; moves while fewer than 2 pending" in text
     assert "moves that never fired: link-down, migrate, merge" in text
     assert [scope["closed"] for scope in result.to_json()["scopes"]] == [True, True]

@@ -142,7 +142,7 @@ def accept(wire: Connection, secret: bytes | None) -> Connection:
     on_lines = wire.on_lines
 
     def on_first_lines(wire: Connection, lines: list[bytes]) -> None:
-        """Reject a peer that starts a handshake, since there is no secret to answer with."""
+        """Reject a peer that starts a handshake, since this end has no secret."""
         wire.on_lines = on_lines
         if lines[0].startswith(NONCE_PREFIX):
             wire.reject("the listener was started without a secret")

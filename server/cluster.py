@@ -1,13 +1,12 @@
-"""Control a model's running node processes: apply moves, faults and link changes to them.
+"""Apply faults and link changes to the processes that run a model's nodes in a test run.
 
-The *driver* is the process that plays the environment in a test run. A *move* is an action of the
+This code runs in the *driver*, the process that plays the environment. A *move* is an action of the
 environment, such as breaking a link. In the model, each move, fault or link change is one atomic
-step. To match that, the driver pauses every node involved until all have been informed. When a link
-goes down, the driver counts the messages that were delivered on it.
+step. So the driver pauses the nodes involved until it has informed them all.
 
 The driver sends `{"do": COMMAND, ...}` on a node's control connection, and the node calls its
-method `on_COMMAND`. Replies come in the order of the commands, so they need no identifiers. Between
-replies, a node may send notifications, which keep the driver's view of the network up to date.
+method `on_COMMAND`. Replies come in the order of the commands, so they need no identifiers. A node
+also sends notifications, which keep the driver's view of the network up to date.
 """
 
 from __future__ import annotations
@@ -182,7 +181,9 @@ class Cluster:
         )
 
     async def try_move(self, move: RuntimeMove) -> bool:
-        """Apply a move, and return False if it is disabled or a node defers its message."""
+        """Apply a move. Return False if it is disabled, or if a node postpones the move's
+        message.
+        """
         change = self.view.effect_of(move)
         if change is None:
             return False
@@ -199,17 +200,20 @@ class Cluster:
         return bool(self.requests[node])
 
     def would_fail(self, node: str) -> bool:
-        """Return whether the node's first request would fail to open a link if served now."""
+        """Return whether the node's oldest request asks for a link that cannot be opened now."""
         return bool(self.first_request(node)[0].failed_opens)
 
     def first_request(self, node: str) -> tuple[Change, Queue]:
-        """Return what serving a node's first request would do now, and the remaining queue."""
+        """Return the link changes that the node's oldest request would make, and its other
+        requests.
+        """
         view = self.view
         return serve(node, self.requests[node], view.links[node], view.unreachable_from(node))
 
     async def relink(self, node: str) -> bool:
         """Serve a node's first request to open or close a link. Return False if it has to wait."""
-        # After the reply, its requests and links are current.
+        # Pause the node. Its earlier notifications arrive before the reply, so the driver then
+        # knows all its requests and links.
         await self.nodes[node].request("hold")
         change, rest = self.first_request(node)
         if is_enabled := not self.view.must_wait(change):
@@ -293,7 +297,8 @@ class Cluster:
         for (u, v), number in zip(ends, taken, strict=True):
             delay = self.draw_detection_delay() if (u, v) in undetected else None
             await self.nodes[u].request("falls", of=v, taken=number, after=delay)
-        # After a graceful close, the receiver must know which messages were sent before it.
+        # `change.parts` lists the links that close gracefully. Tell each end how many messages its
+        # peer sent before the close.
         for u, v in [end for pair in change.parts for end in (pair, pair[::-1])]:
             sent = (await self.nodes[u].request("report"))["sent"].get(v, 0)
             await self.nodes[v].request("parts", of=u, sent=sent)

@@ -99,7 +99,8 @@ class Driver:
         view = cluster.view
         await cluster.dial((u, v) for u in view.links for v in view.links[u] & cluster.nodes.keys())
         splits = [move for move in self.moves if isinstance(view.effect_of(move), Partition)]
-        # Sometimes start partitioned, since a later partition would miss the first messages.
+        # Sometimes partition the network at the start, since otherwise no partition would ever
+        # block the first messages.
         if splits and self.rng.random() < 0.3:
             await self.apply_random(splits)
         await cluster.broadcast("go", cluster.nodes)
@@ -197,11 +198,11 @@ class Driver:
         return [] if has_deferred_messages else enabled
 
     async def next_move_time(self, deadline: float) -> float:
-        """Return the time of the next move. It may come earlier if the network becomes quiescent.
+        """Return when the next move is due. A quiescent network gets its move without waiting.
 
-        In a timed model, the pauses between moves are about as long as the nodes' timers, or every
-        fault would precede the first timeout. The pauses shrink so that all moves fit in the first
-        third of the time limit.
+        In a timed model, the pauses are about as long as the nodes' timers. With shorter pauses,
+        every fault would come before the first timeout. The pauses are also limited so that all
+        moves fit in the first third of the run's time limit.
         """
         now = asyncio.get_running_loop().time()
         longest = self.timing.move_interval
@@ -217,13 +218,14 @@ class Driver:
         return now + self.rng.uniform(0, longest)
 
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
-        """Apply a random move, perhaps with concurrent injections. Return whether any happened.
+        """Apply one of `options`, chosen at random. Return whether any move took place.
 
-        An *injection* is a move that only hands a node a message or an application action. If the
-        chosen move is an injection, each other node that has an enabled injection gets it too, with
+        An *injection* is a move that only hands a node a message or an application action. If one
+        is chosen, each other node with an enabled injection gets its own at the same time, with
         probability 1/2.
         """
-        # The faults of one budget form one group, so that more such faults are not likelier.
+        # Choose a group first, then a move in it. Faults that count against the same limit form one
+        # group, so that a fault with many possible targets is not chosen more often.
         groups: dict[object, list[RuntimeMove]] = {}
         for move in options:
             groups.setdefault(move.fault or id(move), []).append(move)
@@ -233,8 +235,8 @@ class Driver:
             for move in options
             if move.actor != first.actor and self.is_injection(move)
         }
-        # Add injections only to an injection. Otherwise they would resume a node that is paused for
-        # a change of its links.
+        # Run further injections only if `first` is one too. An injection resumes its node, which
+        # another kind of move may have paused to change its links.
         others = [
             move
             for move in injections.values()

@@ -78,9 +78,9 @@ def line_codec(config: NodeConfig) -> LineCodec:
 class Timers:
     """A node's timers, by name. An expired timer stays *due* until the node has handled it.
 
-    A timer whose timeout was deferred or had no effect is *idle* until the node's next step. Idle
-    timers do not keep a run going. They restart only with `repeats_idle`, which is for nodes that
-    may read a real clock.
+    If the node defers a timeout or does nothing on it, the timer is *idle* until the node's next
+    step. A run may end while timers are idle. An idle timer restarts only if `repeats_idle` is set:
+    a node that reads a real clock may react differently later.
     """
 
     def __init__(self, on_due: Callable[[], object], rng: Random, repeats_idle: bool) -> None:
@@ -99,7 +99,7 @@ class Timers:
         return not self.idle.issuperset(self.running)
 
     def next_due(self) -> str | None:
-        """Of the timers that are not idle, return the earliest if it has expired, or else None."""
+        """Return the name of the earliest expired timer, or None. Idle timers are ignored."""
         names = self.running.keys() - self.idle
         first = min(names, key=lambda name: self.running[name].when(), default=None)
         return first if first in self.due else None
@@ -135,7 +135,7 @@ class Timers:
 
 
 class Journal(Protocol):
-    """Where a served node stores its log."""
+    """The storage for the log of a node that the `serve` command runs."""
 
     def write(self, line: bytes) -> None: ...
 
@@ -198,8 +198,8 @@ class NodeLoop(ABC):
         self.journal = journal
         self.collects_log = False
         if journal is None:
-            # The node uses its codec only to build log lines. Nothing would store them, so removing
-            # it saves that work on every step.
+            # Without a codec, the node builds no log lines. Nothing would store them, so this saves
+            # work on every step.
             self.node.codec = None
 
     def record(self, data: dict[str, Any]) -> None:
@@ -223,11 +223,11 @@ class NodeLoop(ABC):
     # ---- Handlers --------------------------------------------------------------------------------
 
     def catching(self, action: Callable[..., Any], *arguments: Any) -> Any:
-        """Return `action(*arguments)`, which calls handlers. Report an exception and return None.
+        """Call `action(*arguments)` and return its result. If it raises, report that and return
+        None.
 
-        In a run with a driver, `action` is skipped once a handler has raised. Before `action`, a
-        node that is not paused sends the initial state's messages and starts up, if it has not yet
-        done so.
+        First, if the node is not paused, send any pending initial messages and start the node if
+        needed. In a run with a driver, `action` is skipped once any handler has raised.
         """
         try:
             while self.initial_sends and not self.is_paused:
@@ -265,7 +265,7 @@ class NodeLoop(ABC):
         elif effects.link_requests:
             self.notify_driver(wish=self.control_codec.encode(tuple(effects.link_requests)))
         self.steps += 1
-        # After a step, timers that had no effect may have one again.
+        # The step may have changed the node, so a timeout that did nothing may now have an effect.
         self.timers.idle.clear()
         if self.timers.running:
             self.timers.cancel(
@@ -286,7 +286,8 @@ class NodeLoop(ABC):
     def send(self, to: str, message: Any, connection: int | None = None) -> None:
         """Send a message. One addressed to this node goes straight to its inbox."""
         self.reset_peer_timer(to)
-        # If senders learn of their losses, draw the loss here. `deliver_next` draws silent losses.
+        # If the model tells senders of lost messages, decide on the loss here. Otherwise the
+        # receiver decides, in `deliver_next`.
         if self.layout.policy.reports_losses and self.draws_loss(self.name, to):
             self.lost += 1
             self.undelivered.append((to, message))
@@ -414,8 +415,8 @@ class NodeLoop(ABC):
     def fire_timer(self, name: str) -> None:
         """Call the node's `timeout` handler for the expired timer `name`.
 
-        In timed mode, a deferred timer stays due, and new timers count from this timer's deadline.
-        So periods do not drift, unless the node reads a clock.
+        In timed mode, a deferred timer stays due. Timers that the handler starts count from this
+        timer's deadline, so that periodic timers do not drift, unless the node reads a clock.
         """
         deadline = self.timers.due[name]
         effects = self.node.fire_timer(self.rng.choice, name)

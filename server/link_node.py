@@ -1,7 +1,7 @@
-"""Run a model's node as a real process, with the default kind of link.
+"""Run a model's node as a real process, with one link to each peer (the default transport).
 
-Each peer has one acknowledged link, which outlasts a crash. In a test run, a *driver* process
-breaks links by calling the `on_*` methods.
+Messages on a link are acknowledged, and the link outlasts a node's crash. In a test run, a separate
+*driver* process breaks links by sending commands, which the `on_*` methods handle.
 """
 
 from __future__ import annotations
@@ -16,12 +16,14 @@ class LinkNode(SocketNode):
     """A node with one acknowledged link per peer."""
 
     def poll_links(self) -> bool:
-        # Every link gets its turn, and a handler may add links.
+        # Try every link, even after a delivery. Iterate over a copy, since a handler may add links.
         delivered = [self.deliver_next(link) for link in [*self.links.values()]]
         return any(delivered)
 
     def attach(self, wire: Connection) -> bool:
-        """Adopt a peer's socket, and return whether the node has yet to learn of the link."""
+        """Use `wire` for the link to its peer. Return True if the link is new to the node's
+        handlers.
+        """
         if (old := self.link(wire.peer).wire) is not None:
             self.connection_lost(old)  # the peer reconnected before we saw it leave
         wire.delay = self.draw_delay(wire.peer)
@@ -56,8 +58,8 @@ class LinkNode(SocketNode):
     def on_falls(self, of: str, taken: int, after: float | None) -> None:
         """Handle the driver's notice that the link to the peer `of` has gone down.
 
-        The peer has consumed the first `taken` messages. The node detects the disconnect in `after`
-        seconds. If `after` is None, the command that applies the change tells the node instead.
+        The peer has consumed the first `taken` messages. The node's handlers learn of the
+        disconnect in `after` seconds or, if `after` is None, from the driver's next `part` command.
         """
         self.link(of).on_ack(taken)
         if after is not None:
@@ -68,7 +70,9 @@ class LinkNode(SocketNode):
         self.link(of).stale_count = sent
 
     def on_report(self) -> dict[str, Any]:
-        """Extend the report: a disconnect that the node has yet to detect is pending work."""
+        """Return the node's status for the driver. An undetected disconnect counts as pending
+        work.
+        """
         report = super().on_report()
         has_undetected_disconnect = not all(link.up for link in self.links.values())
         report["busy"] |= has_undetected_disconnect

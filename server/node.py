@@ -56,15 +56,19 @@ class SocketNode(NodeLoop):
         return self.link(wire.peer)
 
     def may_delay_input(self, peer: str) -> bool:
-        """Return whether delaying messages cannot break the model's assumptions about time."""
+        """Return whether latency may be added to the messages from `peer`.
+
+        It may not if the model declares a latency or either node has timers, since the delay could
+        break the model's assumptions about time.
+        """
         has_timers = any(self.layout.has_handler(name, "timers") for name in (self.name, peer))
         return not (self.latency or has_timers)
 
     def draw_delay(self, peer: str) -> float:
         """Return the latency to add to a new socket's input.
 
-        In a driven run with faults, half of the sockets get random extra latency, so that a fault
-        can catch messages in flight.
+        In a test run with faults, half of the sockets get a random extra latency. Messages then
+        stay in flight long enough for a fault to hit them.
         """
         may_vary = self.run and has_faults(self.layout) and self.may_delay_input(peer)
         is_slow = may_vary and self.rng.random() < 0.5
@@ -150,7 +154,7 @@ class SocketNode(NodeLoop):
         wire.peer = other
         self.closed_peers.discard(other)
         wire.send_line(json_line({"welcome": self.name}))
-        # In a driven run, the driver's `part` command opens the link.
+        # Tell the handlers of the new link. In a test run, the driver's `part` command does that.
         if self.attach(wire) and not self.run:
             self.catching(self.apply_move, Change(opens=((other, self.name, None),)))
 
@@ -169,10 +173,11 @@ class SocketNode(NodeLoop):
         self.attach(wire)
 
     def apply_move(self, change: Any, moves: str = "") -> bool:
-        """Apply this node's part in a move. Return False if it defers the injected message.
+        """Apply this node's share of a move, such as a link change, and resume the node.
 
-        `change` is a `Change`, `Crash` or `Restart`. `moves` is the move's name if this node is its
-        actor, else empty. The node resumes if it was paused.
+        Return False if the move brings a message that the node's handler postpones. `change` is a
+        `Change`, `Crash` or `Restart`. `moves` is the move's name if this node makes the move, else
+        empty.
         """
         closed = [peer for _, peer in change.falls] if isinstance(change, Change) else []
         in_flight = {other: link.unacknowledged for other, link in self.links.items()}
@@ -263,15 +268,18 @@ class SocketNode(NodeLoop):
         self.wake()
 
     def on_block(self, directions: Sequence[Sequence[str]]) -> None:
-        """Replace the blocked (sender, receiver) pairs, and pause until all nodes have done so."""
+        """Set the (sender, receiver) pairs that a partition blocks, and pause the node.
+
+        The driver resumes it once all nodes know the pairs.
+        """
         self.blocked = {sender for sender, receiver in directions if receiver == self.name}
         self.is_paused = True
 
     def on_part(self, change: Any, moves: str) -> bool:
-        """Apply this node's part in a move, and return whether it was accepted.
+        """Decode `change` and pass it to `apply_move`. Return whether the node accepted the move.
 
-        `change` is the encoded part. `moves` is the move's name if this node is its actor, else
-        empty. A handler that raises counts as accepting.
+        A handler that raises counts as accepting. `moves` is the move's name if this node makes the
+        move, else empty.
         """
         return bool(
             self.catching(self.apply_move, self.control_codec.decode(change), moves)

@@ -56,9 +56,10 @@ def awaits_socket(node: SocketNode, peer: str) -> bool:
 
 
 def should_dial(node: SocketNode, peer: str) -> bool:
-    """Return whether an initial link needs a connection: its first, or one to replace a lost one.
+    """Return whether the link to `peer`, a neighbour in the initial state, must be dialled.
 
-    A link that the node closed on purpose stays closed, and its own pending requests come first.
+    It must if it was never connected, or if it was lost and no driver is in charge. It is not
+    redialled if the node closed it on purpose, or while the node has requests pending.
     """
     is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.has_requests())
     return awaits_socket(node, peer) or (node.driver is None and is_lost)
@@ -77,7 +78,10 @@ async def maintain_link(node: SocketNode, peer: str, address: Address) -> None:
 
 
 async def offer_link(node: SocketNode, peer: str, wire: Connection) -> None:
-    """Make `wire` the link to `peer`, unless the peer refuses, having closed it on purpose."""
+    """Greet `peer` on the new socket `wire`, and use the socket for their link.
+
+    The peer refuses if it has closed that link on purpose.
+    """
 
     def on_reply(wire: Connection, lines: list[bytes]) -> None:
         """Report the peer's error, or adopt the socket if it is welcome and still needed."""

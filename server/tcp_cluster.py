@@ -18,8 +18,8 @@ from roamcheck.model.runtime.moves import RuntimeMove
 
 from .cluster import Cluster
 
-# By default, a node notices an ended connection late half of the time: after this many seconds, or
-# when nothing else is left to do. So a reconnect can come first, however fast the machine is.
+# By default, half of the ended connections are noticed late: after this many seconds, or when
+# nothing else is left to do. This lets a reconnect precede `link_down` on a machine of any speed.
 LATE_DETECTION = 0.25
 
 
@@ -45,8 +45,8 @@ class TcpCluster(Cluster):
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
         """Return whether the nodes are idle and have noticed every ended connection.
 
-        If the only work left is to notice such ends (`withheld`), tell one node to notice now,
-        unless the user has set `detection_delay`.
+        If the nodes are only waiting out a detection delay, end the wait for one of them, unless
+        the user has set `detection_delay`.
         """
         if not await super().is_quiescent(reports):
             return False
@@ -118,9 +118,11 @@ class TcpCluster(Cluster):
     async def perform(
         self, plans: Callable[[], list[Plan]], names: Iterable[str], actor: str, action: str
     ) -> bool:
-        """Pause the named nodes, and carry out one of the plans. Return False if there is none.
+        """Pause the nodes `names`, and apply a random one of `plans()`. Return False if there is
+        none.
 
-        `actor` is the node that logs the step, under the name `action`.
+        A plan says which connections end and open, and which handlers are called. `actor` is the
+        node that logs the step, under the name `action`.
         """
         held = self.nodes.keys() & {*names}
         await self.broadcast("hold", held)  # only then is the table up to date
@@ -139,7 +141,7 @@ class TcpCluster(Cluster):
         return bool(options)
 
     async def change_sockets(self, plan: Plan) -> None:
-        """Adopt a plan, end its connections, and open its sockets."""
+        """Record `plan` in the driver's view, and end and open the connections that it names."""
         self.view.commit(plan)
         for node, peer, number, is_graceful in plan.severed:
             if node not in self.nodes:  # a monitor has no process

@@ -1,13 +1,13 @@
 """Run a node with `transport="tcp"`, which may have several connections to the same peer.
 
-Each connection is one socket, and ends with a half-close. The other node reads up to the end of
-file, and then gets `link_down`. If a fault ended the connection, that node first drops a random
-suffix of its unhandled messages.
+Each connection is one socket. To end it, a node closes its sending side. The peer reads up to the
+end of file, and then its `link_down` handler runs. If a fault ended the connection, the peer first
+drops a random number of its last unhandled messages.
 
-A `ConnectionTable` decides what opens and closes. The *driver*, the process that directs a test
-run, keeps that table. A node without a driver keeps its own. A new socket has a provisional
-negative number, and is not polled until a `LinkCall` (a call of a handler such as `link_up`)
-announces it.
+A `ConnectionTable` numbers the connections, and plans which of them open and close. In a test run,
+the directing process (the *driver*) keeps that table; otherwise each node keeps its own. A new
+socket has a temporary negative number, and delivers nothing until a handler such as `link_up` has
+been told of it.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ from .wire import Connection, LineCodec, Link
 
 
 class TcpLink(Link):
-    """A node's end of one connection. It needs no acks, as lost messages are never handed back."""
+    """A node's end of one TCP connection.
+
+    It needs no acknowledgements, since a sender never gets its lost messages back.
+    """
 
     number: int
     is_dialled = False  # this node opened the connection, without a driver
@@ -160,7 +163,7 @@ class TcpNode(SocketNode):
             self.table.hang_up(self.name, peer, accepted[0].number)
 
     def follow(self, plan: Plan, moves: str) -> None:
-        """Commit a plan of the node's own `ConnectionTable`, and call the link handlers in it.
+        """Apply link changes planned by the node's own `ConnectionTable`, and call their handlers.
 
         The plan's new sockets must already be attached.
         """
@@ -186,11 +189,11 @@ class TcpNode(SocketNode):
         return self.deliver_next(self.link(self.name)) or handled > 0
 
     def poll(self, link: TcpLink) -> bool:
-        """Deliver a connection's next message or notice its end; return whether either happened.
+        """Deliver a connection's next message or report its end; return whether either happened.
 
-        After a fault (`is_broken`), a random suffix of the inbox is lost once all input has arrived
-        (`is_drained`). The end is noticed when nothing more can be delivered, unless the driver
-        delays that (`is_withheld`). A partition (`blocked`) stops all deliveries.
+        After a fault, a random number of the last messages are dropped once all input has arrived.
+        The end is reported when nothing more can be delivered, unless the driver delays that. A
+        partition stops all deliveries.
         """
         if link.is_broken and link.is_drained:
             link.is_broken = False
@@ -216,14 +219,17 @@ class TcpNode(SocketNode):
         self.relink([LinkCall("link_down", [peer], link.number, ends)])
 
     def release(self, link: TcpLink) -> None:
-        """Let the node notice that a connection has ended."""
+        """Stop holding back `link_down` for this ended connection, and handle the pending input."""
         link.is_withheld = False
         self.process_inboxes()
 
     # ---- Commands of the driver ------------------------------------------------------------------
 
     def on_relink(self, calls: Sequence[Any], moves: str) -> None:
-        """Resume, and make these `LinkCall`s. `moves` names the node's move that caused them."""
+        """Resume the node, and call the link handlers in `calls`, such as `link_up`.
+
+        `moves` names the node's own move, if that caused the calls.
+        """
         self.is_paused = False
         self.catching(self.relink, [LinkCall(*call) for call in calls], moves)
         self.wake()
@@ -242,7 +248,10 @@ class TcpNode(SocketNode):
             self.catching(self.release, self.rng.choice(withheld))
 
     def on_report(self) -> dict[str, Any]:
-        """Extend the report: an ended connection counts as work until its end of file arrives."""
+        """Return the node's status for the driver.
+
+        An ended connection counts as pending work until its end of file arrives.
+        """
         report = super().on_report()
         ended = [link for link in self.connections if link.has_ended]
         # What was sent on an ended connection may never arrive, so the driver must not wait for it.

@@ -192,7 +192,9 @@ class LineCodec:
         return message
 
     def to_line(self, message: Any) -> bytes:
-        """Return a message's line. Forwarded and multicast messages hit the cache."""
+        """Return the line that encodes `message`. The cache spares forwarded and multicast messages
+        from being encoded again.
+        """
         line = self.lines.get(self.key(message))
         return line or self.remember(message, json_line(self.encode(message)))
 
@@ -236,9 +238,10 @@ class Link:
             self.wire.send_line(codec.to_line(message))
 
     def drop_oldest(self) -> None:
-        """Forget an unacknowledged message. If it was transmitted, it can still arrive.
+        """Drop the oldest unacknowledged message, and adjust the counters.
 
-        Without a socket it was never transmitted, so it no longer counts as sent.
+        If the link has a socket, the message was transmitted and can still arrive. Otherwise it no
+        longer counts as sent.
         """
         self.unacknowledged.popleft()
         if self.wire is None:

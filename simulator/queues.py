@@ -1,7 +1,8 @@
-"""Find the queues of messages in flight, for the simulator to give them arrival times.
+"""Find the queues of messages in flight, so that the simulator can give them arrival times.
 
-A queue is a FIFO channel, or one direction of a TCP connection. In a model with a clock, the copies
-of one message on an unordered channel also form a queue. A *slot* is one position of the state.
+A queue is a FIFO channel, or one direction of a TCP connection. In a model with a clock, equal
+messages on an unordered channel also form a queue. A model's state is a tuple, and a *slot* is an
+index into it.
 """
 
 from __future__ import annotations
@@ -23,7 +24,9 @@ class QueueKey(NamedTuple):
 
     @property
     def is_provisional(self) -> bool:
-        """Whether the receiver has yet to learn of the connection, and to give it a number."""
+        """Whether the queue's TCP connection is so new that its receiver has not yet numbered
+        it.
+        """
         return self.connection is not None and self.connection < 0
 
 
@@ -68,10 +71,10 @@ class Queues:
         return lengths
 
     def key(self, slot: Slot, state: tuple[Any, ...]) -> QueueKey:
-        """Return the key of the queue in a FIFO slot that is not empty.
+        """Return the key that identifies the queue in `slot`, a FIFO slot that holds messages.
 
-        A TCP connection keeps its key when it ends. It also keeps the key when its messages move to
-        another slot because an older connection has ended.
+        A TCP connection keeps its key when it ends, and when its messages move to another slot
+        because an older connection has ended.
         """
         if slot not in self.lanes:
             return self.fifo[slot]
@@ -82,10 +85,10 @@ class Queues:
         return QueueKey(self.slot[u, v], [n for n in numbers if n is not None][lane])
 
     def source(self, step: Step, state: tuple[Any, ...]) -> QueueKey | None:
-        """Return the queue from which an enabled step takes a message, if any.
+        """Return the key of the queue from which an enabled step takes a message, or None.
 
-        `takes` names a FIFO channel. Otherwise `serves` may name the slot of a channel's ended TCP
-        connections, or an unordered channel.
+        The queue is on a FIFO channel (`step.footprint.takes`), or else on an ended TCP connection
+        or an unordered channel (`step.serves`).
         """
         if step.footprint.takes is not None:
             return self.key(step.footprint.takes, state)

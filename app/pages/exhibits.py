@@ -95,7 +95,9 @@ def write_exhibits(
 
 
 def listed_files(paths: Sequence[str]) -> str:
-    """Return the paths with each stem named once, as in "out/rates.svg, .png"."""
+    """Join the paths into one text, shortening those that differ only in their extension, as in
+    "out/rates.svg, .png".
+    """
     extensions: dict[Path, list[str]] = {}
     for path in map(Path, paths):
         stem, dot, extension = path.name.partition(".")
@@ -176,10 +178,10 @@ def plot_text(text: str) -> str:
 
 
 def own_style() -> AbstractContextManager[None]:
-    """Return a context with Matplotlib's defaults and STYLE. Raises EngineSetupError.
+    """Return a context manager that applies Matplotlib's defaults and STYLE.
 
-    The user's own settings could change a figure, or break it, as `text.usetex` does without LaTeX.
-    They are restored afterwards, for the user's plots in a notebook.
+    The user's own settings could change or break a figure, as `text.usetex` does without LaTeX.
+    They are restored on exit, for the user's other plots. Raises EngineSetupError.
     """
     try:
         from matplotlib import rc_context, rcParamsDefault

@@ -1,14 +1,14 @@
 """Render the pages of `roamcheck explore`, in which the user steps through a model in the browser.
 
-A page shows an execution and the steps that can extend it. A bounded search (the look-ahead) marks
-each next step with whether the selected property can still be violated after it.
+A page shows an execution and its possible next steps. For each of these, a bounded search (the
+look-ahead) tells whether the selected property can still be violated afterwards.
 
-The URL encodes the whole execution, so the browser's history and bookmarks work. It names steps by
-permanent ids, not by index. Indices shift when a handler turns out to have more branches, because
-the model is then rebuilt with more steps.
+The URL lists the execution's steps, so the browser's history and bookmarks work. It uses permanent
+ids, since step indices can shift: if a handler turns out to have more branches, the model is
+rebuilt with more steps.
 
-A model is *widened* if its durations were rounded outwards to coarse clock ticks. It may then
-enable steps that the exact durations rule out.
+A model is *widened* if its ranges of durations were enlarged to whole clock ticks. It may then
+allow steps that the exact durations rule out.
 """
 
 from __future__ import annotations
@@ -97,7 +97,10 @@ def edit_notice(loaded: Mapping[str, str]) -> str:
 
 
 def disabled_if_raising(step: Step) -> Step:
-    """Return a copy of `step` that is disabled where its handler raises, so a search can go on."""
+    """Return a copy of `step` that counts as disabled whenever its handler raises an exception.
+
+    The exception would otherwise end a search.
+    """
 
     def act(context: StepContext) -> Disabled | None:
         try:
@@ -227,8 +230,8 @@ class Explorer:
         impossible: list[str] = []
         successors = [*self.successor_steps(trace, impossible.append)][:MAX_NEXT_STEPS]
         first_visit = states.index(state)
-        # The execution has closed a cycle if its last state also occurred earlier.
-        # Equal states of a widened model may differ in real time.
+        # The execution has closed a cycle if its last state also occurred earlier. That does not
+        # hold in a widened model, whose equal states may differ in exact time.
         is_cycle = trace.violation is None and first_visit < trace.length and not trace.is_widened
         view = view_of(replace(trace, loop_start=first_visit) if is_cycle else trace, successors)
         # No later step undoes the violation of a safety property.
@@ -236,7 +239,7 @@ class Explorer:
             selected in self.first_violations(states)
             and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
         )
-        # Each next step is marked with the prospects of the selected property after it.
+        # Mark each next step with whether the selected property can still be violated after it.
         marks = [
             Prospect.MUST_FAIL if s.error or has_failed else self.outlook_label(s.after, selected)
             for s in successors
@@ -312,10 +315,11 @@ class Explorer:
                         on_impossible(f"{option.step}: {impossible.conflict}")
 
     def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
-        """Yield a clock tick, repeated until the set of enabled steps changes, as a single step.
+        """Yield one combined step that repeats the clock tick `tick` until the enabled steps
+        change.
 
-        Its `count` is the number of repetitions. Yield nothing if `tick` is another kind of step,
-        or if one tick is enough.
+        Its `count` is the number of ticks. Yield nothing if `tick` is no clock tick, or if one tick
+        is enough.
         """
         enabled = self.graph.enabled(self.graph.node_of(tick.before))
         while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
@@ -345,7 +349,8 @@ class Explorer:
         outlook = self.lookaheads[selected].outlook_from(state)
         if outlook is None:
             return Prospect.UNKNOWN
-        # If a node reads a clock, untried clock values may fail, so never call a step safe.
+        # Never call a step safe if a node reads a clock: a clock value that the search does not try
+        # may cause a violation.
         if self.builder.system.learned.clock_readers:
             return Prospect.UNKNOWN if outlook.violation_distance is None else Prospect.CAN_FAIL
         return Prospect.of(outlook)
@@ -353,9 +358,9 @@ class Explorer:
     def with_progress_headline(
         self, view: TraceView, trace: Trace, selected: str, marks: list[Prospect]
     ) -> TraceView:
-        """Return the view with the headline for an execution that shows no violation.
+        """Return `view` with the headline for an execution that has violated nothing so far.
 
-        `marks` has the prospect of the selected property after each enabled step.
+        `marks` says, for each enabled step, whether the property `selected` can fail after it.
         """
         steps = trace.length
         failing = Prospect.MIGHT_FAIL, Prospect.CAN_FAIL, Prospect.MUST_FAIL
@@ -407,7 +412,7 @@ class Explorer:
         return steps + (details if disabled else "")
 
     def disabled_steps(self, state: State) -> Iterator[str]:
-        """Yield a line for each disabled move, clock tick or delivery, with its unmet guard.
+        """Yield a line for each disabled move, clock tick or delivery, naming the unmet condition.
 
         A move is an action of the environment, such as a link failure. A delivery is listed only if
         its queue holds a message.
@@ -515,7 +520,8 @@ class Explorer:
         all_slots = tuple(range(len(self.model.layout.slots)))
         goal = Property("found", PropertyKind.EVERY_STATE, (Predicate(all_slots, check),))
         model = replace(self.model, initial_states=(state,), properties=(goal,))
-        # A `Snapshot` is a node of a user's mutable class. Search past its handlers' exceptions.
+        # If the model has mutable nodes (stored as `Snapshot`), skip the steps that raise, so that
+        # an exception does not end the search.
         if any(isinstance(getattr(value, "node", None), Snapshot) for value in state):
             model = replace(model, steps=tuple(map(disabled_if_raising, model.steps)))
         explored = auto.explore(model, max_states=MAX_SEARCH_STATES, first=True)

@@ -48,7 +48,9 @@ def connection_bars(
     held: dict[tuple[str, str, int], ConnectionBar] = {}
 
     def new_bar(end: ConnectionEnd, row: int) -> ConnectionBar:
-        """Return an empty bar in the nearest free column on the side that faces the peer."""
+        """Start a bar at `row`, in the nearest free column on the lifeline's side facing the
+        peer.
+        """
         side = 1 if lifelines[end.peer] > lifelines[end.node] else -1
         taken = {bar.x for bar in held.values()}
         positions = (lifelines[end.node] + side * BAR_SPACING * column for column in count(1))
@@ -77,10 +79,11 @@ def connection_bars(
 def draw_partitions(
     topologies: Sequence[Topology], lifelines: Mapping[str, int], y: RowCentre
 ) -> Iterator[str]:
-    """Shade the rows of each partition, with a wall between adjacent lifelines that it separates.
+    """Yield SVG that shades the rows during a network partition, with walls between its sides.
 
-    `topologies` has the blocked (sender, receiver) pairs at each row of the chart. `lifelines` has
-    the x position of each lifeline, and `y` gives the vertical centre of a row.
+    A wall stands between adjacent lifelines that the partition separates. `topologies` has the
+    blocked (sender, receiver) pairs at each row. `lifelines` has the x position of each lifeline,
+    and `y` gives a row's vertical centre.
     """
     for blocked, group in groupby(range(len(topologies)), lambda row: topologies[row].blocked):
         rows = [*group]

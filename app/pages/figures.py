@@ -150,7 +150,10 @@ def percentages(share: Row | None, key: str) -> list[float | None]:
 
 
 def protocol_name(summary: DeliverySummary, label: str) -> str:
-    """Return a protocol's short label: "mine" for "base+mine", unless short labels would clash."""
+    """Return a protocol's label without its base protocol: "mine" for "base+mine".
+
+    If that would make any two labels equal, all labels stay in full.
+    """
     short = {
         row["label"]: row["label"].replace(row["protocol"], row["protocol"].split("+", 1)[-1], 1)
         for row in summary.asked["configurations"]
@@ -260,11 +263,12 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
 
 
 def plot_delivery(summary: DeliverySummary) -> Figure:
-    """Return a figure of delivery rates and traffic against message loss, with a row per radio.
+    """Return a figure of delivery rates and traffic against message loss.
 
-    A second plot of rates counts only owed events, which met a route to their subscriber. A user's
-    own model has no such count. So if a model is among several curves, that plot shows each curve's
-    gain over the first instead.
+    Each radio (kind of loss) gets a row of plots. The first plot counts all events. The second
+    counts only *owed* events: those that met a route to their subscriber. A user's own model cannot
+    count these. If one is among several curves, the second plot shows each curve's gain over the
+    first curve instead.
     """
     from matplotlib.figure import Figure
 
@@ -325,7 +329,7 @@ def interval(estimate: Row) -> list[float]:
 
 
 def delivery_assumptions(summary: DeliverySummary) -> list[str]:
-    """Return phrases that describe the measurement's workload and settings.
+    """Return phrases for the delivery figure that describe the workload and the settings.
 
     If a setting applies to only some curves, its phrase names those curves.
     """
@@ -334,8 +338,8 @@ def delivery_assumptions(summary: DeliverySummary) -> list[str]:
 
     asked = summary.asked
     settings = {}
-    # The assumptions about links, by world ("real" or "ideal"). A user's model shares those of the
-    # bundled protocols, whose rows come first.
+    # The assumptions about links, for each preset ("real" or "ideal"). The bundled protocols' rows
+    # come first and fill this in; a user's model reuses their entry.
     links: dict[str, list[str]] = {}
     for row in asked["configurations"]:
         # Describe how link failures are detected, since "real" or "ideal" tells a reader nothing.

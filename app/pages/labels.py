@@ -89,7 +89,7 @@ def message_labels(messages: Sequence[object]) -> list[tuple[str, ...]]:
             variants[type(message), name].add(text)
 
     def alternatives(message: object, field_texts: dict[str, str]) -> tuple[str, ...]:
-        """Return one message's labels, from all fields that fit down to its type's name."""
+        """Return one message's labels, longest first. The shortest is the name of its type."""
         if not field_texts or has_own_repr(type(message)):
             # No named fields: show the items of a plain tuple, or else the whole message.
             items = message if type(message) is tuple and message else (message,)

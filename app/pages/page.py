@@ -183,7 +183,7 @@ def with_folded_chart(chart: Chart) -> str:
 
 
 def deviation_list(view: TraceView) -> str:
-    """Return the box below the headline, in which each deviation links to its steps."""
+    """Return an HTML list of what went wrong in the run, each item linked to its steps."""
     if not view.deviations_title:
         return ""
     numbers = view.step_numbers
@@ -273,7 +273,10 @@ def script_safe_json(data: object) -> str:
 
 
 def script_data(view: TraceView) -> dict[str, object]:
-    """Return the data for page.js. A step has only the node states and topology that it changes."""
+    """Return the data that the page's script, page.js, reads.
+
+    A step's entry has only the node states and the parts of the topology that the step changes.
+    """
     steps = []
     previous_tables: Mapping[str, object] = {}
     previous_net: Mapping[str, object] = {}

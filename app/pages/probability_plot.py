@@ -45,7 +45,10 @@ STYLE = "".join(
 
 
 class Band(NamedTuple):
-    """A violation's least and greatest probability over all fair schedulers, at one loss rate."""
+    """The least and the greatest probability of a violation at one loss rate.
+
+    The probability depends on the order of the steps; the range covers all fair schedulers.
+    """
 
     min: float
     max: float
@@ -93,9 +96,10 @@ def require_plottable(path: Path, losses: Sequence[Loss]) -> None:
 
 
 def varying_key(losses: Sequence[Loss]) -> str | None:
-    """Return the key whose rate is different in each of `losses`, or None if there is none.
+    """Return which loss rate can be the plot's x axis, or None if there is none.
 
-    A key names the node or channel to which a loss rate applies. "" stands for the general rate.
+    That rate must have a different value in each of `losses`. It is identified by the node or
+    channel to which it applies, or by "" for the general rate.
     """
     rows = [*map(rates_by_label, losses)]
     for key in (key for row in rows for key in row):

@@ -45,7 +45,10 @@ def affected_nodes(view: TraceView, index: int) -> list[str]:
 
 
 def log(view: TraceView) -> str:
-    """Return the two header lines, then each step of a node and its vector clock, on two lines."""
+    """Return the ShiViz log: two header lines, then two lines for each step of a node.
+
+    Those two lines hold the step's description and the node's vector clock.
+    """
     clocks: dict[str, dict[str, int]] = defaultdict(dict)
     sent: dict[tuple[str, int], dict[str, int]] = {}  # the clock of a sender at a step
     lines = [PARSER, ""]

@@ -115,8 +115,8 @@ class TraceView:
     tables: tuple[Mapping[str, Table], ...]  # by node
     is_failure: bool = False
     loop: int | None = None  # the steps after this one repeat
-    # The row to highlight: the first step that a clue cites, or else the step after which the
-    # violation is unavoidable.
+    # The row to highlight: the first step that a hint about the cause refers to, or else the step
+    # after which the violation is unavoidable.
     marked_row: int | None = None
     clues: tuple[Clue, ...] = ()
     missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets

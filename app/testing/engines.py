@@ -1,6 +1,6 @@
 """Run the check that a pytest test asks for, and cache its result for other tests.
 
-A *question* is an object that holds the kind of check and its options.
+The parameter `question` says which kind of check to run, and with which options.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ WARNED = pytest.StashKey[set[str]]()
 
 
 def suite_defaults(config: pytest.Config) -> dict[str, Any]:
-    """Return the given `--roamcheck-*` flags that are defaults for the fixture's keywords."""
+    """Return the defaults for the fixture's keywords that were set by `--roamcheck-*` flags."""
     flags = {name: getattr(config.option, f"roamcheck_{name}", None) for name in FIXTURE.options()}
     return {
         name: value for name, value in flags.items() if value is not None and value is not False
@@ -62,8 +62,8 @@ def cached_result(config: pytest.Config, system: System, question: LocalQuestion
         raise UsageError(f"{system.name} does not apply to this protocol: {why}")
     results = config.stash.setdefault(RESULTS, {})
     digest = system.digest()
-    # Python code can depend on more than its sources, for example on a monkeypatched value.
-    # Only scenarios are cached: they are the models without a `required_target`.
+    # Cache only scenarios, which have no `required_target`. A Python model can change while its
+    # digest stays the same, for example by monkeypatching.
     is_cacheable = digest is not None and system.trace_files.required_target is None
     in_digest = OfModel.options(PYTEST).keys() - {"seconds"}
     options = question.values(*(name for name in question.options(PYTEST) if name not in in_digest))

@@ -44,8 +44,8 @@ class Checker:
 
     def _expect_use(self, assertions: ModelAssertions | LogAssertions) -> None:
         if isinstance(self._owner, pytest.Config) and (running := self._owner.stash[RUNNING]):
-            # Hypothesis's `assume` may end an example before its assertion. So under Hypothesis,
-            # one used model for each calling line is enough.
+            # A model that is never asserted on fails the test. But Hypothesis's `assume` may end an
+            # example before its assertion, so there one used model per calling line is enough.
             key = current_line(running.item) if is_hypothesis_example() else assertions
             if key not in running.created or not running.created[key].is_used:
                 running.created[key] = assertions
@@ -153,7 +153,11 @@ def marker_assertions(item: pytest.Item) -> ModelAssertions:
 
 
 def check_marker(item: pytest.Item) -> None:
-    """Assert what the marker expects. A marker alone asserts every required property."""
+    """Assert the `holds` and `violated` of the test's `roamcheck` marker.
+
+    With neither, assert that the required or selected properties hold, unless the test uses one of
+    our fixtures.
+    """
     options = marker_options(item)
     assertions = marker_assertions(item)
     holds, violated, within = map(options.get, EXPECTATIONS)

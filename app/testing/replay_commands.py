@@ -84,8 +84,8 @@ def is_patched(item: pytest.Item) -> bool:
 def pytest_words(item: pytest.Item, path: Path) -> list[str]:
     config = item.config
     _, separator, name = item.nodeid.partition("::")
-    # `-s` lets a breakpoint prompt. Without `=`, pytest would take the trace folder for a test
-    # path.
+    # `-s` lets a breakpoint read from the terminal. The trace folder is joined to its flag by `=`,
+    # or pytest would take it for a test path.
     words = [f"{item.path}{separator}{name}", "-s", f"--roamcheck-traces={path.parent}"]
     if config.inipath is None:  # a trace's name has the test's path relative to rootdir
         words.append(f"--rootdir={config.rootpath}")

@@ -1,7 +1,8 @@
 """The asyncio client with which an application publishes and subscribes at our brokers.
 
-Its operations are those of the paper PF12. To learn whether the brokers have its filters, it sends
-them a *probe*, and awaits their combined reply, the *echo*.
+Its operations follow Salvador, Lafuente and Larrea's 2012 paper (PF12). A subscription is a
+*filter* on an event's attributes. To learn whether all brokers have its filters, the client sends a
+query, the *probe*, and awaits their combined reply, the *echo*.
 """
 
 from __future__ import annotations
@@ -215,7 +216,8 @@ class Client:
         if error_type is None:
             await self.close()
             return
-        # Neither hide the exception, nor delay Ctrl-C for a broker that is down.
+        # An error in `close` must not hide the original exception, and a broker that is down must
+        # not delay Ctrl-C.
         session = self._session
         closing = asyncio.create_task(self.close())
         try:
@@ -258,7 +260,7 @@ class Client:
             await asyncio.sleep(REDIAL_SECONDS)
 
     async def _unsubscribe_all(self) -> None:
-        """If connected, remove all filters, and wait for one probe sent after the removals."""
+        """If connected, remove all filters, and wait until a probe has followed the removals."""
         session = self._session
         if session.link and session.state.wants:
             for text in session.state.wants:
@@ -276,7 +278,8 @@ class Client:
         if self._dialler is None:
             await self.resume()
         async with self._deadline("unread events were not requeued"):
-            # The broker may withhold earlier acknowledgements until this client sends its own.
+            # First wait until all sent messages are acknowledged. Later this client stops
+            # acknowledging, and the broker may then withhold its own acknowledgements.
             await self._until(lambda: session.link and not session.link.undelivered())
             link = session.link
             assert link is not None

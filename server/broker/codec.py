@@ -29,7 +29,10 @@ class Probe:
 
 @dataclass(frozen=True, slots=True)
 class Echo:
-    """The reply to a `Probe`, with the filter version of each broker reached via the sender."""
+    """The reply to a `Probe`: the version of the client's filters at each broker that it reached.
+
+    It covers only the brokers on the sender's side of the tree.
+    """
 
     subscriber: m.SubscriberId
     token: str

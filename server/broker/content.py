@@ -1,9 +1,10 @@
 """Encode and validate the events and filters of the publish/subscribe service.
 
-The protocol knows an event or a filter only by name. Here that name is the whole JSON text, so
-nothing needs declaring. An event's text is `[id, attributes, payload, encoding]`. No table of
-events exists, so an event is freed with the last message or queue that holds it. A *loss report* is
-a special event that counts dropped events.
+The protocol treats an event or a filter as an opaque name. Here that name is the whole JSON text,
+for an event `[id, attributes, payload, encoding]`. So nothing has to be declared or stored in a
+table, and an event is freed with the last message or queue that holds it.
+
+A *loss report* is a special event that tells a subscriber how many events were dropped.
 """
 
 from __future__ import annotations
@@ -154,6 +155,6 @@ class ContentRules(Rules):
         return filters.matches(decode_filter(f), validated_attributes(e))
 
 
-# These rules leave out the protocol's numbered frames. `link.py` adds them, for whole batches.
+# These rules do not number or acknowledge messages. `link.py` does that, for whole batches.
 RULES = ContentRules(PRINTED, repeats_uns=True)
 FAMILY = replace(family(REPAIRED, {}), rules=RULES, notes=False)

@@ -1,21 +1,18 @@
 """Deliver the events that are published while a restarted broker does not know all subscribers.
 
-An event is matched against filters once, at its publisher's broker. After a restart, that broker
-knows no filters. It cannot tell a restart from a first start, so if it refused events until it knew
-all filters, one absent broker would stop every publisher. Instead it routes each event to the
-subscribers that it knows, keeps the event, and matches it again when it relearns a filter.
+Only the publisher's broker matches an event against the subscribers' filters, and a restart erases
+those filters. The broker could refuse events until it knew them all again. But it cannot tell a
+restart from a first start, so one absent broker would then stop every publisher. Instead it routes
+each event to the subscribers that it knows, keeps the event, and matches it again when it relearns
+a filter.
 
-A *probe* is a message that visits every reachable broker, and collects an *echo* from each. Filters
-come back in two ways:
+Recovery uses *probes*: messages that visit every reachable broker and collect a reply (an *echo*)
+from each. Even brokers without this module pass probes on. Filters come back in two ways:
 
-* From another broker, as `BsubClaim`. This phase ends when every broker has echoed a *survey*,
-  which is a probe that the restarted broker sends. Links are FIFO, so a broker's echo arrives after
-  its filters.
-* From the subscriber, as `Sub`. Other brokers cannot tell that from a new subscription. So the
-  subscriber's broker follows each such `Sub` with an *announcement*: a probe whose token begins
-  with `RESTORED`.
-
-Surveys and announcements are ordinary probes, so brokers without this module pass them on.
+* Another broker sends them, as `BsubClaim`. To learn when it has them all, the restarted broker
+  sends a probe, the *survey*. Links are FIFO, so each broker's echo arrives after its filters.
+* The subscriber sends them, as `Sub`, which looks like a new subscription. So its broker marks each
+  such `Sub` as old by an *announcement*: a probe whose token begins with `RESTORED`.
 """
 
 from __future__ import annotations
@@ -45,8 +42,8 @@ from .probes import Probes
 
 RESTORED = "restored-"
 SURVEY_SECONDS = 0.1
-# How long events are kept for returning clients after all brokers have answered. The time is fixed
-# because no broker can wait for a subscriber that all brokers have forgotten.
+# How long events are kept for returning clients after all brokers have answered. If every broker
+# has forgotten a subscriber, none knows whom to wait for, so a fixed time is used.
 RETURN_SECONDS = 60.0
 
 
@@ -58,7 +55,7 @@ class KeptEvent:
 
 
 class Recovery:
-    """A store of the events published at a broker since its start, for relearned subscribers."""
+    """The events published since a broker's start, kept for replay when it relearns a filter."""
 
     def __init__(self, probes: Probes, broker_count: int, warn: Callable[[str], None]) -> None:
         self.probes = probes
@@ -124,8 +121,8 @@ class Recovery:
             return
         if isinstance(message, BsubClaim):
             self.replay(message.subscriber)
-        # A named client that has restarted looks like a new subscriber. It is known to be an old
-        # one once a neighbour reports an earlier version of its filters.
+        # A named client that has restarted looks like a new subscriber. If a neighbour reports an
+        # earlier version of its filters, it is an old one, so announce it.
         versions: tuple[tuple[SubscriberId, int], ...] = ()
         if isinstance(message, BmigOnce):
             versions = (*message.children, *message.others)

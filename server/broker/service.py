@@ -174,7 +174,9 @@ class BrokerService:
         self.downstream.setdefault(link, set()).update(self.receivers)
 
     def validate_client_message(self, link: AcknowledgedLink, message: Any) -> None:
-        """Reject a client's message before it can reach the protocol or another client."""
+        """Reject an invalid message from a client, before it reaches the protocol or another
+        client.
+        """
         if isinstance(message, Pub):
             validated_attributes(message.event)
         elif getattr(message, "subscriber", link.peer) != link.peer:
@@ -209,7 +211,8 @@ class BrokerService:
         # ones.
         if isinstance(message, Sub) and len(state.filters(message.subscriber)) > 2 * MAX_FILTERS:
             raise ValueError(f"a client may have {MAX_FILTERS:,} filters")
-        # A client that names its previous broker, but is unknown here, has been forgotten.
+        # If a migrating client (`Mig`) names a previous broker but is unknown here, the brokers
+        # have lost its filters.
         if isinstance(message, Mig) and not state.number(message.subscriber):
             link.is_forgotten = message.previous in self.peers.addresses
         self.router.receive(link.peer, message)
@@ -221,7 +224,8 @@ class BrokerService:
     def on_control(self, link: AcknowledgedLink, message: Any) -> None:
         """Handle a broker's message, and disconnect the clients that have attached elsewhere.
 
-        A `Turn` lists subscribers that are now reached through its sender.
+        Such clients appear in a `Turn`: a message that lists the subscribers now reached through
+        its sender.
         """
         before = self.router.state
         self.router.receive(link.peer, message)
@@ -233,10 +237,11 @@ class BrokerService:
                 self.links[client].reject(NAME_TAKEN)
 
     def on_progress(self) -> None:
-        """Acknowledge each link's input, unless the resulting output waits on a congested link.
+        """Acknowledge each link's input, unless the messages that it caused wait on a congested
+        link.
 
-        This cannot deadlock: a broker never waits for the neighbour that waits for it, the brokers
-        form a tree, and clients acknowledge unconditionally.
+        Withholding the acknowledgement slows the sender down. This cannot deadlock: two neighbours
+        never wait for each other, a tree has no cycles, and clients always acknowledge.
         """
         # `receivers` are the links on which the unacknowledged input of `link` caused output.
         for link, receivers in list(self.downstream.items()):

@@ -40,8 +40,8 @@ class ClientSession:
             owed=(),
             received=(),
         )
-        # A named client may have run before. So it attaches as if it had migrated (with MIG), and
-        # takes its sequence number from the clock, to exceed those of any earlier process.
+        # A client with a name may have run before, in another process. So it attaches as if it had
+        # migrated, and starts its sequence numbers at the current time, above any earlier ones.
         if is_durable:
             self.state = replace(
                 self.state, broker=BrokerId("unknown"), sent=time.time_ns() // 1000
@@ -74,7 +74,8 @@ class ClientSession:
 
     def apply(self, reaction: clients.ClientReaction) -> None:
         """Adopt the subscriber state that a client algorithm returned, and send its messages."""
-        # Keep one filter of `asked`, which would grow forever. `on_filters` reads only the first.
+        # Cut the tuple `asked` down to its first filter, or it would grow forever. `on_filters`
+        # reads only that one.
         self.state = replace(reaction.subscriber, asked=reaction.subscriber.asked[:1])
         for message in reaction.sends:
             self.send(message)

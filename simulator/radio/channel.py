@@ -78,7 +78,8 @@ class RadioChannel:
         self.power: Sequence[Sequence[float]] = [[0.0] * nodes] * nodes  # mW, [sender][receiver]
         self.noise = 10 ** (world.noise / 10)  # from dBm to mW
         self.sensitivity = 10 ** (world.hears / 10)
-        # Positions are rounded to cells, so the same few ratios recur.
+        # Cache the log probability that a bit survives, by SINR. Positions are rounded to a grid,
+        # so the same few ratios recur.
         self.log_bit_success = lru_cache(10_000)(lambda sinr: log1p(-bit_error_rate(sinr, world)))
         self.queues: list[deque[RadioFrame]] = [deque() for _ in range(nodes)]
         self.attempts = [0] * nodes  # consecutive times that a node found the channel busy
@@ -97,7 +98,8 @@ class RadioChannel:
         sender = frame.sender
         if len(self.queues[sender]) >= self.world.buffer:
             self.dropped += 1
-            # Like a frame lost in the air: otherwise its sender would never retransmit or go on.
+            # Report the dropped frame as transmitted, as if it were lost in the air. Otherwise its
+            # sender would wait forever, and neither retransmit nor send its next message.
             self.schedule(frame.size * 8 / self.world.bits, self.on_transmitted, frame)
             return
         self.queues[sender].append(frame)
@@ -130,7 +132,9 @@ class RadioChannel:
             self.schedule(backoff + window, self.sense, sender)
 
     def start_transmission(self, sender: int) -> None:
-        """Put the sender's next frame on the air, for the receivers that can hear its start."""
+        """Start to transmit the sender's next frame. Only nodes that hear its start can receive
+        it.
+        """
         if self.transmissions:
             self.accumulate_errors()
             for other in self.transmissions:
@@ -173,10 +177,10 @@ class RadioChannel:
                 self.on_received(receiver, transmission.frame)
 
     def accumulate_errors(self) -> None:
-        """Update the reception probabilities. Call this before the set of transmissions changes.
+        """Update each frame's probability of reception for the bits sent since the last update.
 
-        Each probability is multiplied by the probability that all bits since the last update
-        arrived intact. A reception is abandoned when it falls to `MIN_LOG_PROBABILITY`.
+        Call this before a transmission starts or ends, since that changes the interference. A
+        reception is abandoned when its log probability falls to `MIN_LOG_PROBABILITY`.
         """
         bits = (self.now - self.updated_at) * self.world.bits
         self.updated_at = self.now

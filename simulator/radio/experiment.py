@@ -1,6 +1,8 @@
 """Simulate mobile nodes with radios for one run, and measure how many events are delivered.
 
-This reproduces the evaluation in the protocols' papers. A *mote* is a node with its link layer.
+This reproduces the evaluation in the papers on the bundled protocols, such as the technical report
+TR19. The nodes run a publish/subscribe protocol or AODV, an ad hoc routing protocol. Each node is
+wrapped in a `Mote`, which adds the link layer.
 """
 
 from __future__ import annotations
@@ -76,9 +78,9 @@ class Experiment:
     ) -> None:
         """Create the nodes, and schedule their movement, heartbeats and publications.
 
-        `protocol` is "aodv", with the options `careful`, or a publish/subscribe protocol. For the
-        latter, `readings` resolves the papers' ambiguities, and `algorithms` may replace its
-        modules. `world` holds the radio's parameters. A mote is a node with its link layer.
+        `protocol` is "aodv" or a publish/subscribe protocol. `careful` holds AODV's options. For
+        publish/subscribe, `readings` resolves the papers' ambiguities, and `algorithms` may replace
+        the protocol's modules. `world` holds the radio's parameters.
         """
         self.carriers: Collection[type] = ()
         self.configuration = configuration

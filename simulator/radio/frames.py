@@ -61,10 +61,9 @@ def after_hop(message: Any) -> Any:
 def frame_size(payload: Any, world: RadioParameters, carriers: Collection[type] = ()) -> int:
     """Return the size in bytes of the frame that carries `payload`.
 
-    `world` gives the sizes of one scalar (`field`), of an event (`payload`) and of the lower
-    layers' headers (`overhead`). A bundled message with an event adds one scalar for each recipient
-    that it names. `carriers` are the message classes in which a modified protocol sends events. In
-    those classes, every field besides the event counts.
+    `world` gives the sizes of a scalar, of an event and of the lower layers' headers. In a bundled
+    protocol's message, an event costs one extra scalar per named recipient. A modified protocol may
+    send events in its own classes, `carriers`, in which every other field counts too.
     """
     if not isinstance(payload, Data):
         return count_fields(payload) * world.field + world.overhead

@@ -45,12 +45,11 @@ class DeliveryFailure:
 def failure_scenario(
     failure: DeliveryFailure, brokers: list[str], history: list[Attachment], before: int, after: int
 ) -> Scenario | None:
-    """Return a scenario with the failed event's publication and the moves around it.
+    """Return a scenario that publishes the failed event amid the topology changes around it.
 
-    `history` lists, in time order, each node's choices of a next hop. Of the choices by `brokers`
-    and the subscriber, the scenario keeps up to `before` that precede the publication and up to
-    `after` that follow it. Returns None if the publisher had no broker or the next hops formed a
-    cycle.
+    `history` lists the nodes' changes of next hop, in time order. Only changes by `brokers` and the
+    subscriber are kept: up to `before` before the publication, and up to `after` after it. Return
+    None if the publisher had no broker or the next hops formed a cycle.
     """
     relevant = {*brokers, failure.subscriber}
     moves = [entry for entry in history if entry.node in relevant]
@@ -103,10 +102,10 @@ def as_moves(
     home: str | None,
     failure: DeliveryFailure,
 ) -> Iterator[ScenarioMove]:
-    """Yield the scenario moves for `timeline`, in which None marks the publication.
+    """Translate each change of next hop in `timeline` into a scenario's moves, without their IDs.
 
-    `hops` holds each broker's next hop at the start, None at a leader, and is updated in place.
-    `home` is the subscriber's broker at the start. `sequenced` fills in the moves' IDs.
+    None in `timeline` marks the publication. `home` is the subscriber's broker at the start. `hops`
+    holds each broker's next hop (None at a tree's root), and is updated in place.
     """
     for entry in timeline:
         if entry is None:

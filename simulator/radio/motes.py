@@ -104,7 +104,10 @@ class Mote:
             self.dispatch(send)
 
     def dispatch(self, send: Any) -> None:
-        """Act on one output of a handler. The node gets back any message to an unlinked peer."""
+        """Queue a message that a handler sends, or record its note that a delivery is expected.
+
+        A message to a peer without a link is handed back to the node.
+        """
         if isinstance(send, Note):
             if isinstance(send.word, Owed):
                 self.env.expect_delivery(send.to, send.word.event)
@@ -211,9 +214,9 @@ class Mote:
         return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
 
     def keeps_next_hop(self, hop: str | None, sender: str) -> bool:
-        """Return whether to ignore a beacon from `sender`, since the next hop was heard recently.
+        """Return True if `sender` is not the next hop `hop`, and `hop` was heard recently.
 
-        A beacon from the next hop `hop` itself is never ignored, and updates `last_heard`.
+        The caller may then ignore the beacon. A beacon from `hop` itself updates `last_heard`.
         """
         if sender == hop:
             self.last_heard = self.env.now
@@ -222,7 +225,10 @@ class Mote:
         return is_linked and self.env.now - self.last_heard < self.silence_timeout
 
     def accept_link(self, sender: str, epoch: float) -> bool:
-        """Return whether `epoch` identifies the current link. A later epoch replaces the link."""
+        """Return whether `epoch`, the time at which a link was opened, is that of the current link.
+
+        If `epoch` is later, first replace the link to `sender` with a new one.
+        """
         if epoch > self.link_epochs.get(sender, 0.0):
             if self.node.linked(sender):
                 self.disconnect(sender)
@@ -259,10 +265,11 @@ class BrokerMote(Mote):
             self.apply_overlay(self.station.timeout(name))
 
     def apply_overlay(self, result: tuple[Station, Sends]) -> None:
-        """Apply an overlay handler's result: change the broker's links and broadcast heartbeats.
+        """Apply a step of the heartbeat protocol: change the broker's links and broadcast
+        heartbeats.
 
-        The overlay is the heartbeat protocol. It elects a leader and gives each other broker a next
-        hop towards the leader. `result` has the overlay's new state and its outputs.
+        That protocol, the *overlay*, elects a leader and gives each other broker a next hop towards
+        it. `result` has its new state and its outputs.
         """
         before = self.station.member
         station, sends = result
@@ -278,7 +285,8 @@ class BrokerMote(Mote):
                 self.migrations += 1
                 self.joined_at = self.last_heard = self.link_epochs[send.other] = self.env.now
                 self.env.record_attachment(self.name, send.other)
-                # The broker migrates from its previous next hop, which a leader keeps in `last`.
+                # Tell the broker its previous next hop. If it was a leader and had none, use the
+                # one from before that, `last`.
                 self.handle("opened", send.other, before.hop or before.last)
             elif isinstance(send, tuple) and send[0] == BROADCAST:
                 self.env.schedule(0.0, self.broadcast_beacon, send[1], hop)
@@ -301,16 +309,18 @@ class BrokerMote(Mote):
         if self.keeps_next_hop(next_hop, sender) and has_same_leader:
             return
         result = self.station.receive(sender, payload.beat)
-        # `LATER` means that the current next hop first gets time to relay this heartbeat.
+        # `LATER` means: retry in half a period, so that the current next hop has time to relay the
+        # same heartbeat.
         if result is LATER:
             self.env.schedule(self.env.world.period / 2, self.on_deferred_beacon, sender, payload)
         elif result is not None:
             self.apply_overlay(result)
 
     def on_deferred_beacon(self, sender: str, payload: Beacon) -> None:
-        """Accept a postponed beacon, unless that round's heartbeat has arrived in the meantime.
+        """Handle a postponed beacon again, unless its round's heartbeat has arrived meanwhile.
 
-        Setting `missed` to 1 makes the heartbeat protocol stop waiting for its next hop.
+        `missed` is set to 1 so that the heartbeat protocol does not postpone it once more to wait
+        for the next hop.
         """
         if self.station.member.newest < payload.beat.round:
             self.station = replace(self.station, member=replace(self.station.member, missed=1))

@@ -19,7 +19,10 @@ from math import inf
 
 @dataclass(frozen=True, slots=True)
 class Configuration:
-    """The numbers of nodes and the side of the square area (TR19 Table 5)."""
+    """The size of a simulated network: its numbers of nodes, and the side of its square area.
+
+    The values are from Table 5 of the technical report TR19.
+    """
 
     publishers: int
     subscribers: int
@@ -49,7 +52,7 @@ class RadioParameters:
     cell: float = 5.0  # m, within which there is no path loss; default
     near: float = 55.0  # dB, the path loss at one metre; default
     exponent: float = 2.4  # of the path loss; default
-    # Castalia's default is 4, which loses more publications in C2 than the published runs did.
+    # With Castalia's default of 4, configuration C2 loses more publications than the papers report.
     shadow: float = 0.0  # dB, the standard deviation of shadowing per pair of cells; inferred
     skew: float = 1.0  # dB, the standard deviation between the two directions; default
     noise: float = -100.0  # dBm; default

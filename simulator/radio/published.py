@@ -1,7 +1,8 @@
 """The measurements that the protocols' papers published, for comparison with our simulation.
 
 Each entry is the mean of ten runs, computed from the raw data of Ugaitz Amozarrain and Mikel
-Larrea, github.com/ugaitz/MFTPubSubData. The papers plot them in TR19 section 7 and WN23 section 6.
+Larrea, github.com/ugaitz/MFTPubSubData. They are plotted in section 7 of those authors' 2019 report
+(TR19) and section 6 of their 2023 paper (WN23).
 """
 
 from __future__ import annotations

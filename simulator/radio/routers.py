@@ -1,4 +1,7 @@
-"""Run an AODV router in the radio simulation, by providing its timers and broadcasts."""
+"""Run a router of the ad hoc routing protocol AODV in the radio simulation.
+
+This module supplies the router's timers and broadcasts.
+"""
 
 from __future__ import annotations
 

@@ -114,8 +114,8 @@ def replay_hint(cause: Row) -> str:
 def failure_text(cause: Row) -> str:
     """Return a sentence that names the violated property and quotes the failed condition.
 
-    The condition's label is only quoted, since it may state either what should hold or what went
-    wrong.
+    The condition's label cannot be worked into the sentence, since some labels state what should
+    hold and others what went wrong.
     """
     return f'Violates the property "{cause["property"]}" (label: "{cause["conjunct"]}")'
 
@@ -210,7 +210,7 @@ def recorded_steps(cause: Row, text: str) -> str:
 
 
 def pseudocode(cause: Row) -> str:
-    """Return the HTML of the pseudocode lines that a cause runs, as our Python transcription."""
+    """Return as HTML our Python code for the lines of the paper that a cause's trace runs."""
     cited = parse_citations(cause.get("cause_lines") or ())
     if not cited:
         return ""
@@ -239,7 +239,8 @@ def transcription(lines: Lines) -> Iterator[str]:
                 quoted.update((other, set()) for other in others)
         texts = source(module).split("\n")
         for line in sorted(quoted):
-            # Without this mark, a line would seem to belong to the `if` that is quoted above it.
+            # Mark a gap in the quoted source. Otherwise this line could seem to belong to an `if`
+            # that is quoted above it.
             if line - 1 not in quoted and line != min(quoted):
                 yield f"{'⋮':>6}"
             code = re.sub(r"\s*# .*", "", texts[line - 1])

@@ -67,7 +67,10 @@ def limits(result: Comparison) -> list[str]:
 
 
 def changes(entries: Sequence[Change], violator: str, is_open: bool) -> str:
-    """Return the scenarios that `violator` fails. The first few have their traces drawn."""
+    """Return an HTML list of the scenarios in which the protocol `violator` violates a property.
+
+    The first `MAX_DRAWN` have their traces drawn.
+    """
     items = []
     for number, change in enumerate(entries):
         fact = f"{violator} violates {change.property} in {plural(change.length, 'step')}"

@@ -76,10 +76,10 @@ def caption(result: Comparison) -> str:
 
 
 def plot_measures(result: Comparison) -> Figure:
-    """Return a figure, one column wide, of both protocols' means beside their differences.
+    """Return a figure of both protocols' means and their differences, to fit a paper's column.
 
-    Only the differences have confidence intervals. Intervals on the means would overlap, and hide
-    what pairing the runs by seed reveals.
+    Only the differences have confidence intervals. Both protocols run on the same seeds, so a
+    difference can be significant even if intervals on the two means would overlap.
     """
     from matplotlib.figure import Figure
 

@@ -79,8 +79,8 @@ def is_one_subject(summary: HuntSummary) -> bool:
     hunts = summary.hunts
     if len(hunts) == 2:
         return any(hunt["comparison"] for hunt in hunts) and not summary.errors
-    # A lone variant's sentence may be "is not shown to break anything". As a headline, that would
-    # hide the failures that the variant shares with its base protocol.
+    # A variant is a modified protocol. Its sentence may be "is not shown to break anything", which
+    # as a headline would hide the failures that it shares with its base protocol.
     is_compared = any(hunt_overview.comparison_sentences(summary))
     return len(hunts) == 1 and (not is_compared or any(hunt_overview.blamed(summary.causes, "own")))
 
@@ -130,7 +130,10 @@ def cause_item(cause: Row, extent: str, traces: Traces, is_open: bool) -> str:
 
 
 def example(cause: Row, traces: Traces) -> Iterator[str]:
-    """Yield HTML for a cause: notes on its interpretations of the papers, and its example."""
+    """Yield the HTML of a cause's description and example trace, or why no trace is drawn.
+
+    Notes first explain the cause's `readings`: its interpretations of ambiguities in the papers.
+    """
     names = [setting.partition("=")[0] for setting in cause["readings"]]
     for reading in READINGS:
         if reading.name in names:

@@ -1,7 +1,7 @@
-"""Draw how the network changes during a trace, as a row of small trees for an HTML report.
+"""Draw how the tree of brokers changes during a trace, as a row of pictures for an HTML report.
 
-A sequence chart shows who sends what, but not why, such as that b2 is now a child of b3. A single
-trace's page animates that with a script. A report has no script and must be printable, so it gets
+A sequence chart shows the messages, but not the changes behind them, such as b2 becoming a child of
+b3. A report cannot animate those changes, since it has no script and must be printable. So it gets
 one panel for the start and one for each change of a link.
 """
 

@@ -33,7 +33,7 @@ class DataSavepoint(SparingSavepoint):
 
     @override
     def skips(self, value: object) -> bool:
-        """Also skip the runtime's objects, except files and random generators, which are data."""
+        """Return whether to leave `value` out, as for runtime objects other than files and RNGs."""
         kind = type(value)
         is_runtime = str(kind.__module__).startswith("roamcheck.programs.")
         return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
@@ -42,7 +42,7 @@ class DataSavepoint(SparingSavepoint):
 class DurableValue(DataSavepoint):
     """A snapshot of one attribute that survives a crash, for testing later whether it has changed.
 
-    `freeze` would not do: the value may refer to a stream, and so to all that the loop has changed.
+    `freeze` would report false changes, since it follows a stream in the value to the whole loop.
     """
 
     def __init__(self, value: object, references: References) -> None:
@@ -57,7 +57,7 @@ class DurableValue(DataSavepoint):
 
     @override
     def skips(self, value: object) -> bool:
-        """Also skip nodes: referring to the program does not make its other attributes durable."""
+        """Return whether to skip `value`. Nodes are skipped: not all their data is durable."""
         return super().skips(value) or is_a(value, Node)
 
     @override

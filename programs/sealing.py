@@ -36,10 +36,10 @@ READABLE = (*PROGRAM_TYPES, str, int, BaseException)  # these stay readable even
 
 
 class SealedGlobals(dict[str, Any]):
-    """The changed globals of a program, by label, in case some lie within a sealed object.
+    """A program's changed globals, by label, if some may lie within an object of a sealed package.
 
-    The whole dict counts as unreadable. What a global engine has cached depends on the package's
-    shared variables, and so differs between copies that behave alike.
+    The whole dict counts as unreadable. Comparing its data would separate equivalent copies of a
+    program, since a global engine's caches depend on the package's shared variables.
     """
 
 
@@ -75,9 +75,10 @@ def opaque_layout(kind: type) -> ClassLayout:
 def shape_unless_sealed(
     shapes: Callable[[Any], Shape], packages: Collection[str], kind: Any
 ) -> Shape:
-    """Return `shapes(kind)`, or `NO_PARTS` for an unreadable class.
+    """Return `shapes(kind)`, which describes an instance's parts, or `NO_PARTS` if it is
+    unreadable.
 
-    The audit then skips the same objects that states omit.
+    The audit of state comparison then skips the same objects that states omit.
     """
     return NO_PARTS if is_opaque(kind, packages) else shapes(kind)
 

@@ -12,7 +12,7 @@ from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.support.records import record
 
 Kind = Literal[
-    # The handshake. A dial gets exactly one of the three answers.
+    # The handshake. A "connect" gets exactly one of three answers.
     "connect",
     "accept",
     "refuse",
@@ -34,7 +34,7 @@ Kind = Literal[
     "crash",
     "timeout",
     "silence",  # a partition has ended it, but this end has sent nothing that would tell it so
-    # A write after such a silence, and what the network answers.
+    # A write on a connection that a partition has ended unnoticed, and the network's answer.
     "probe",
     "probe lost",
     "probe refused",
@@ -101,7 +101,8 @@ class GroupDatagram(Segment):
 class Burst(Segment):
     """All the writes in flight on a connection, joined into one segment.
 
-    The class tells the receiver that joining more than MAX_JOINED, but not all, was not tried.
+    The search joins either up to MAX_JOINED writes or all of them. This class tells the receiver
+    that the counts in between were not tried.
     """
 
 

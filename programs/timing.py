@@ -11,6 +11,6 @@ SPINNING = "<spinning loop>"  # resumes a loop that never becomes idle; that may
 RESUMING = (PAUSED, SPINNING)
 JOB = "<job "  # begins the name of each timer that runs an executor's job; that takes no time
 
-# `--deviations K` allows K delays or faults. A delay counts once more for each of these durations,
-# in seconds, that it exceeds.
+# `--deviations K` allows K delays or faults. A delay longer than 10 s counts as two, and one longer
+# than 100 s as three.
 LONG_DELAYS = (10, 100)

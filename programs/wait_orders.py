@@ -78,8 +78,8 @@ class WaitSet(set[Any]):
     def ordered(self, user: FrameType) -> list[Any]:
         """Return the members in this set's order.
 
-        If there is no order yet, the search chooses one, unless it cannot matter to the frame
-        `user`.
+        If there is no order yet, the search chooses one. It skips that if the order cannot matter
+        to the iterating frame, `user`.
         """
         known = [member for member in self.order if member in self]
         if len(known) == len(self):
@@ -115,10 +115,10 @@ def is_indifferent(user: FrameType, members: list[Any]) -> bool:
 
 @lru_cache(1024)
 def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
-    """Return the purpose of the iteration at `offset`, if its order may be irrelevant, or None.
+    """Classify the iteration at `offset` if its order may be irrelevant, or else return None.
 
-    That is a loop that only cancels, or a `gather` whose results are dropped. `file` only completes
-    the cache key, since code objects from different files can be equal.
+    Two kinds qualify: a loop that only cancels tasks, and a `gather` whose results are dropped.
+    `file` only completes the cache key, since code objects from different files can be equal.
     """
     for node, parents in syntax_at(code, offset):
         # From Python 3.12 on, the position of a loop is that of its iterable.

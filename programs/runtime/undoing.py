@@ -1,9 +1,9 @@
 """Undo the changes of a function that a program has given to an executor, so it can run again.
 
 Such a *job* is aborted at a blocking `connect`, and later rerun from its start (see `jobs.py`). A
-*savepoint* records objects before the job, and restores them in place. It cannot see into every C
-object, such as an iterator. So its user must check afterwards that the program's frozen state,
-which does show those objects, is as before.
+*savepoint* records objects before the job, and restores them in place. Some C objects, such as
+iterators, cannot be restored, but do show in the program's frozen state. So the caller must check
+afterwards that the frozen state is as before.
 """
 
 from __future__ import annotations
@@ -72,7 +72,9 @@ class ProgramSavepoint(SparingSavepoint):
 
     @override
     def skips(self, value: object) -> bool:
-        """Also skip `Precision` and `Effects`, so that facts learned about the model are kept."""
+        """Return whether to leave `value` unsaved. What was learned about the model is not
+        undone.
+        """
         return super().skips(value) or is_a(value, Precision | Effects)
 
     @override

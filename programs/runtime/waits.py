@@ -87,9 +87,9 @@ def peer_of(holder: Any) -> str | None:
 
 
 def job_behind(future: Any) -> Job | None:
-    """Return the unfinished executor job that will complete `future` (via `wrap_future`), or None.
+    """Return the unfinished executor job that will complete `future`, or None.
 
-    The only link is the closure of asyncio's callback that passes a cancellation on to the job.
+    `wrap_future` keeps the job only in the closure of a callback, so the closures are searched.
     """
     for callback, _ in future._callbacks or ():
         for cell in getattr(callback, "__closure__", None) or ():
@@ -120,8 +120,8 @@ class Waits:
     def target(self, task: Any, depth: int) -> str | None:
         """Return what a task waits for, such as "the lock self.lock", or None if it can run.
 
-        The description comes from the outermost known asyncio function that the program's innermost
-        frame is calling, or else from the awaited future.
+        The frames below the program's innermost frame are tried from the outside in. The first
+        known asyncio function gives the description. If there is none, the awaited future gives it.
         """
         future = task._fut_waiter
         if future is None or future.done():

@@ -19,8 +19,8 @@ from roamcheck.checker.support.options import SamplingOptions
 
 from .deviations.driver import Driver
 
-# The random runs between the first two turns of the systematic search. Later gaps double, since
-# each turn compiles a model.
+# The number of random runs between the first two turns of the systematic search. Later gaps double,
+# since each turn has the cost of compiling a model.
 FIRST_TURN = 32
 
 
@@ -74,7 +74,9 @@ class Alternation:
         driver.take_turn(goes_on, seconds, skipped=sampler.counterexamples)
 
     def before_run(self, sampler: Sampler) -> bool:
-        """Take a turn if one is due. Return whether it has decided a property."""
+        """Give the systematic search its turn, if due. Return whether that has decided a
+        property.
+        """
         pending = len(sampler.pending)
         self.discount(sampler)
         sampler.require_budget()
@@ -84,9 +86,9 @@ class Alternation:
         return len(sampler.pending) < pending
 
     def discount(self, sampler: Sampler) -> None:
-        """Subtract the driver's executions from the sampler's budget.
+        """Subtract the systematic search's executions from the budget of random runs.
 
-        Also stop sampling the properties that the driver has decided.
+        Also stop sampling the properties that it has decided.
         """
         driver = self.driver
         if driver.is_interrupted:
@@ -105,7 +107,7 @@ class Alternation:
         sampler.max_depth = max(sampler.max_depth, driver.longest)
 
     def added_to(self, result: Result) -> Result:
-        """Return the result of the random runs with what the deviations have found."""
+        """Return `result`, from the random runs, merged with the systematic search's findings."""
         driver = self.driver
         if driver.latest is None:
             return result

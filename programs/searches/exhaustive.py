@@ -32,9 +32,10 @@ class ProgramProcedure(Procedure):
 
     @override
     def diagnosing(self, progress: Observer | None) -> Observer:
-        """Enable the interlude, and return an observer that explains why a search is slow.
+        """Enable the `Interlude`, and return a progress observer that explains why a search is
+        slow.
 
-        A sweep does not call this method, since its seeds serve to find deep bugs.
+        A sweep does not call this method, since its random runs already look for deep bugs.
         """
         self.interlude.awaits_levels = self.check.options.max_depth is None  # they would exceed it
         return explaining(self.check, progress)

@@ -55,7 +55,8 @@ from .deviations.runner import failing, lead_of
 from .deviations.scrutiny import SearchCoverage, ThoroughObserver
 from .random_deviations import LateFaultPrompter, RandomPrompter
 
-# Only one seed in 16 is spot-checked on the guarded model, where a few steps cost a whole run.
+# A *spot check* replays a few steps on the guarded model. It costs as much as a whole live run, so
+# only one seed in 16 gets it.
 SEEDS_PER_SPOT_CHECK = 16
 SPOT_CHECKED_NODES = 5  # larger networks have too many initial states for a spot check
 RETRY_STEPS = 1_000  # no further try begins after this many steps in runs with deviations
@@ -67,8 +68,8 @@ NOT_REPEATED = Unknown("a run fails on live objects, but not in the guarded mode
 class OneStartCompiler(NetworkCompiler):
     """A compiler that generates only one of the model's initial states.
 
-    If each of 20 programs can pause in its start, there are a million. Live runs start their nodes
-    themselves, so only the guarded model needs all initial states.
+    If each of 20 programs can pause while starting, there are a million initial states. Only the
+    guarded model needs them all, since live runs start their nodes themselves.
     """
 
     @override
@@ -189,7 +190,7 @@ class ProgramHunt:
     ) -> ImprovisedExecution | None:
         """Rerun with one more fault each time, and return the first run that fails, or else None.
 
-        A run is also returned if it cannot judge a property that `deviant` could judge.
+        A run is also returned if it leaves a property undecided that the run `deviant` could judge.
         """
 
         def prompter(earlier: ImprovisedExecution, number: int) -> Prompter:
@@ -199,8 +200,8 @@ class ProgramHunt:
             return {p.name for p in model.properties if is_testable(p) and lacks_end(p, execution)}
 
         rng = OwnRandom(f"{seed} late")
-        # Start from either run. `deviant` may have a recovery to disturb, even after a mere delay,
-        # but it has usually spent the fault budgets.
+        # Add the faults to either run, at random. The run with deviations (`deviant`) may have a
+        # recovery to disturb, but it has usually spent the fault budgets.
         last = rng.choice((natural, deviant)) if deviant.fault_points else natural
         budget = self.steps + RETRY_STEPS
         for number in range(rng.choice(LATE_FAULTS)):
@@ -334,9 +335,9 @@ def lacks_end(prop: Property, execution: ImprovisedExecution) -> bool:
 
 
 def unfired_timer(natural: ImprovisedExecution) -> int:
-    """Return the duration of the longest user timer that was still waiting at the step bound, or 0.
+    """Return the duration of the longest user timer still waiting when the steps ran out, or 0.
 
-    Only timers from places where no timer has ever ended count.
+    A timer is ignored if an earlier timer from the same place in the code has ended.
     """
     if natural.end is not End.STEP_BOUND:
         return 0

@@ -40,8 +40,9 @@ if TYPE_CHECKING:
 
 WORK_BEFORE_LEVELS = 80_000  # units of work, about five to ten seconds
 MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the search up for an hour
-# The step budget of the levels if no program has needed the absolute time. Clock readings are then
-# symbolic, so the exhaustive search sees their uses anyway, and a heartbeat could take minutes.
+# The step budget of the levels if no program has needed the absolute time. It is small, since the
+# exhaustive search then sees all uses of the clock anyway, and a program with a heartbeat could
+# take minutes.
 STEPS_WITHOUT_DATES = 4_000
 
 
@@ -94,8 +95,8 @@ class Interlude:
     def after_first_level(self, result: Result) -> Result:
         """Run what is left of levels 0 and 1, and warn if that is impossible."""
         driver = self.driver or self.new_driver()
-        # If states include the absolute time, the search was complete only because no loop is
-        # endless. The levels then need no step budget.
+        # If states include the absolute time, an endless loop would have kept the search from
+        # finishing. So there is no such loop, and the levels need no step budget.
         clocks = self.builder.system.learned.runtime_settings
         readers = precision_in(self.builder).clock_readers
         has_dates = any(clocks.get((name, "level"), 0) >= ABSOLUTE for name in readers)
@@ -127,7 +128,8 @@ class Interlude:
     def count_work(self, state: LocalState) -> None:
         self.work += len(state.form) + len(state.definition.guards.shared.scan.watches) // 2
         if self.work >= WORK_BEFORE_LEVELS:
-            # Request a rebuild that adds nothing. It suspends the search, and calls `around` again.
+            # Suspend the search by requesting a rebuild of the model that changes nothing. `around`
+            # is then called again.
             raise BranchLimitExceeded(NOTHING_LEARNED)
 
     def run_levels(self) -> None:

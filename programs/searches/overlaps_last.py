@@ -87,7 +87,8 @@ class OverlapsLast:
                 break
             if not self.was_cut_short(simple, self.turn):
                 break
-            # Deep states cost more, so the full search gets more states after a deeper turn.
+            # Deep states take longer. To match that time, the full search gets more states after a
+            # deeper turn.
             share = 1 + simple.counts.states * simple.counts.depth // EVEN_DEPTH
             limit = min(share, self.options.max_states or share)
             options = replace(self.options, max_states=limit)
@@ -104,10 +105,10 @@ class OverlapsLast:
     def search_without_overlaps(
         self, turn: int, progress: Observer | None
     ) -> tuple[Model, Exploration]:
-        """Return the model without overlaps, and its search in this turn. Raises RebuildModel.
+        """Search the model without overlaps, up to `turn` states. Return that model and the search.
 
-        `turn` is its budget of states. The result is kept, so that a rebuild which only adds steps
-        to the full model does not repeat it. A new compiler means other states, and voids it.
+        Raises RebuildModel. The result is cached across rebuilds that only add steps to the full
+        model. A new compiler makes different states, and so clears the cache.
         """
         if self.simple is None or self.simple_for is not self.builder.compiler:
             self.simple = copy(self.builder)  # it shares the local states and the guards
@@ -124,7 +125,7 @@ class OverlapsLast:
             assert simple.lowering is not None
             merger = simple.lowering.merger
             assert isinstance(merger.table, ProgramTable)
-            # This build gets all outcomes of handlers through its merger. Omit those that pause.
+            # All outcomes of handlers pass through `merger`. Drop those that pause for an overlap.
             merger.run_handler = merger.table.react_without_overlaps
             states, depth = self.limits(turn)
             options = replace(self.options, max_states=states, max_depth=depth)
@@ -191,8 +192,8 @@ def violations(model: Model, search: Exploration) -> dict[str, Counterexample]:
 def followed(path: Counterexample, simple: Model, model: Model) -> Counterexample | None:
     """Translate a path of `simple` into a path through the same states of `model`, or return None.
 
-    The two models number the outcomes of a step differently. So each step is replaced by the
-    outcome that keeps the states equal: `theirs` in `simple`, and `ours` in `model`.
+    The two models number the outcomes of a step differently. So for each step, pick the outcome in
+    `model` that leads to the same state.
     """
     ours = theirs = simple.initial_states[path.initial]
     if ours not in model.initial_states:

@@ -37,7 +37,8 @@ CHOICE_COUNTS = {
     DeviationKind.FAULT: (0, 0, 0, 1),  # a crash within the start
 }
 PATIENCE = 20  # a deviation is dropped if it stays impossible for this many points
-# Deviations fall in the first 1/n of an endless run, since its later rounds mostly repeat.
+# For an endless run, n is drawn from this tuple, and deviations fall in the run's first 1/n. Later
+# rounds mostly repeat.
 ENDLESS_DIVISORS = (1, 4, 16, 16, 64)
 CALM_DIVISORS = (1, 1, 4)  # the same, for a recovery and the quiet stretch after it
 # The fraction of first faults that are put at the run's end, when there is most state to recover.
@@ -104,7 +105,8 @@ class RandomPrompter(Prompter):
     def length(self, execution: ImprovisedExecution) -> int:
         """Draw the duration of a delay or outage, in microseconds.
 
-        It is meant to outlast some rounds of a timer, or a deadline that has no timer.
+        It is meant to outlast a few periods of a timer, or a deadline that the program checks
+        without a timer.
         """
         rng = self.rng
         schedule = execution.schedule
@@ -136,7 +138,7 @@ class RandomPrompter(Prompter):
     def fault(
         self, execution: ImprovisedExecution, natural: Event | None, optional: list[Event]
     ) -> Take | None:
-        """Return a random fault, optional move or merge of writes, or None if none is enabled."""
+        """Return a random fault, optional environment step or merge of socket writes, or None."""
         key = None if natural is None else execution.alternatives.cut_short(natural)
         if key is None or self.rng.random() < 0.75:
             if (event := self.enabled(execution, optional)) is None:
@@ -160,7 +162,7 @@ class RandomPrompter(Prompter):
 class LateFaultPrompter(RandomPrompter):
     """Repeats an earlier execution up to one of its `fault_points`, and adds one fault there.
 
-    It adds only one, since the earliest of several would spend the network's fault budget.
+    If it added several, the earliest would spend the network's fault budget, and block the rest.
     """
 
     def __init__(self, earlier: ImprovisedExecution, rng: Random) -> None:

@@ -63,7 +63,8 @@ class RandomLeads:
         length = len(run.taken)
         phase = None
         if not run.failures and (watched := self.live.liveness()):
-            # `guarded` may call its function again. The run has changed by then, so replay it.
+            # `guarded` may call its function again, after the first call has extended the run. So
+            # each later call gets a fresh replay of the original run.
             replay = partial(LiveRun.replay, run.observer, run.origin, name="")
             runs = chain([run], map(replay, repeat([*run.turns])))
             self.deadline = self.ledger.seconds or inf
@@ -102,9 +103,9 @@ class RandomLeads:
     def unsettled(self, phase: CalmPhase) -> list[str]:
         """Run a calm phase, and return the properties that do not settle in it.
 
-        The phase is short at first, and is lengthened if a property is unsettled. All lengthening
-        may take half of the search's steps, plus an allowance. Beyond that, nothing is returned.
-        Properties that are suspected already are not watched any further.
+        The phase starts short, and is lengthened if a property is unsettled. Lengthening may take
+        half of the search's steps in all, plus an allowance. Once that is spent, the result is
+        empty. Properties that are suspected already do not lengthen the phase.
         """
         ledger = self.ledger
         phase.extend(min(MIN_STEPS, longest_calm(phase)))
@@ -173,9 +174,8 @@ class RandomLeads:
     def failing(self, lead: Lead, turns: Sequence[Turn]) -> Attempt:
         """Replay `turns`, a candidate in shrinking, to see whether the lead's property still fails.
 
-        Return the number of steps spent, and the turns taken if it fails, or else None. A replay
-        that raises counts as passing. A calm phase may be added, but the run exceeds `turns` by at
-        most one step.
+        Return (steps spent, turns taken) if it fails, and (steps spent, None) if it passes or the
+        replay raises. Calm steps may be added, up to one step beyond the length of `turns`.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(lead.name)
@@ -209,9 +209,10 @@ class RandomLeads:
             length = max(2 * length, phase.length // 2)
 
     def long_phase(self, lead: Lead, turns: Sequence[Turn]) -> tuple[CalmPhase, list[str]]:
-        """Replay turns with a full calm phase. Return it, and the lead's property if unsettled.
+        """Replay `turns`, and add a full calm phase. Return the phase and a list of property names.
 
-        This tests a shrunk suspicion as strictly as the original run was tested.
+        The list has the lead's property if it stays unsettled. So a shrunk run is tested as
+        strictly as the original was.
         """
         run = LiveRun.replay(self.live.observer, lead.origin, turns, lead.name)
         phase = CalmPhase(run, [self.properties[lead.name]], self.on_calm_step)
@@ -220,8 +221,8 @@ class RandomLeads:
     def unsettling(self, lead: Lead, length: int, turns: Sequence[Turn]) -> Attempt:
         """Replay `turns` and `length` calm steps, to see whether the lead's property settles.
 
-        Return the number of steps spent, and the turns before the calm phase if the property stays
-        unsettled, or else None. A replay that raises counts as settling.
+        Return (steps spent, turns before the calm phase) if it stays unsettled. Return (steps
+        spent, None) if it settles or the replay raises.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):

@@ -1,8 +1,8 @@
 """Make the random runs of `search` for asyncio programs, and confirm their failures.
 
-The runs use *live objects*: real program instances that only go forward. The alternative is the
-*graph* of stored states, on which `search` falls back for ordinary nodes. For programs, a step
-there costs about a hundred live steps. So their runs stay live, even after a known exception.
+The runs use *live objects*: real program instances that only go forward. For ordinary nodes,
+`search` may fall back on the *graph* of stored states. But a program's step costs about a hundred
+times as much there. So these runs stay live even after an exception has been found.
 
 A *lead* is a failure that has yet to be confirmed. Confirming it often rebuilds the model, and the
 search then restarts with the same seeds. So leads are kept by seed, and outlive a `ProgramRuns`.
@@ -91,7 +91,10 @@ class ProgramRuns(LiveRuns):
         return True
 
     def leads_of_new_run(self, seed: int, weigh: Weigh) -> list[Lead]:
-        """Execute and count a run. Raises NeedsGraph if the graph must take over the search."""
+        """Make and count the run of this seed, and return its leads.
+
+        Raises NeedsGraph if the search must fall back on stored states.
+        """
         # This calls `extend`, which sets `origin` and `turns`.
         walk = self.walk(seed, weigh)
         if walk.start is None:  # a node has raised while starting
@@ -118,7 +121,7 @@ class ProgramRuns(LiveRuns):
         sampler = self.sampler
         if self.alternation is not None:
             self.alternation.add_counts(sampler)
-        # Failures found before the graph took over are shrunk already, here or before being stored.
+        # Mark the failures from before the fallback to the graph as shrunk, since they already are.
         found = sampler.counterexamples.items()
         return ending._replace(shrunk=[n for n, hit in found if hit.example <= sampler.graph_from])
 
@@ -134,8 +137,8 @@ class ProgramRuns(LiveRuns):
         `periods` yields the parts of the run: the length at which each ends, and its step weights.
         The base class draws steps by those weights, and calls `advance` for each.
         """
-        # How often a choice within a step, such as whether to split a write, is random in this run,
-        # instead of taking its usual option.
+        # Draw this run's probabilities that a choice within a step, such as whether to split a
+        # write, is made at random instead of by default.
         self.executor.rates = choice_rates(self.rng, self.sampler.max_steps)
         self.origin = RandomStart(self.rng.getstate(), self.executor.rates)
         self.turns: list[Turn] = []
@@ -164,7 +167,8 @@ class ProgramRuns(LiveRuns):
             # The result should include the steps of this unfinished run.
             self.count(len(walk.taken))
             raise
-        # Undoing a step that raises or leaves the bounds replays all earlier inputs of its node.
+        # Limit the inputs replayed in this run. A step that raises or leaves the bounds is undone
+        # by replaying all earlier inputs of its node.
         repeats = self.executor.objects.repeated_inputs - self.earlier_repeats
         return repeats <= live_runs.MAX_REPEATS_PER_STEP * (len(walk.taken) + live_runs.GRACE_STEPS)
 

@@ -52,8 +52,8 @@ class ProgramSampling(Sampling):
     def live_runs(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> LiveRuns:
         """Return the object that makes random runs on the latest build of the model.
 
-        `memory` records the runs that found nothing in earlier builds. They need no repetition,
-        since a run that has caused no rebuild is a run of all later models too.
+        `memory` lists the runs that found nothing in earlier builds. They are skipped: a run that
+        has caused no rebuild would go the same way in all later builds.
         """
         self.builder = builder
         return ProgramRuns(builder, sampler, memory, self.found, self.alternation)
@@ -83,7 +83,7 @@ class ProgramSampling(Sampling):
     def can_keep_models(self, system: BuildableNetwork) -> bool:
         """Return False: the seeds of a sweep cannot share a built model.
 
-        A program's clock is refined by all its uses so far, so earlier seeds would affect later
-        ones.
+        The model learns from each run how precise a program's clock must be, so earlier seeds would
+        affect later ones.
         """
         return False

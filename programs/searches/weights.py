@@ -42,7 +42,7 @@ class ProgramPlanner(Planner):
         self.length = length
         self.sizes = Counter(step.action for step in model.steps)
         arguments = [dict(step.arguments) for step in model.steps]
-        # Who receives each step.
+        # For each step, the node that receives its input, or None.
         self.nodes = [each.get("to", each.get("node")) for each in arguments]
 
     @override
@@ -67,9 +67,10 @@ class ProgramPlanner(Planner):
     def paced(self, weights: Sequence[float], rng: Random) -> list[float]:
         """Return a copy of `weights` in which faults and other environment steps get new weights.
 
-        Each action, such as "crash", draws a mean number of steps until it happens, and its steps
-        share the resulting weight. A fair step, such as a restart, gets the whole weight, and its
-        mean is at most LONGEST_STALL.
+        For each action, such as "crash", draw the mean number of steps until it happens. The
+        resulting weight is divided among the action's steps. A *fair* step, which must happen
+        eventually (such as a restart), gets the undivided weight, and a mean of at most
+        LONGEST_STALL.
         """
         rates: dict[str, float] = {}
         paced = [*weights]
@@ -80,7 +81,7 @@ class ProgramPlanner(Planner):
                 longest = LONGEST_STALL if step.kind.is_fair else self.length
                 # A weight of USUAL_CHOICES / n is drawn about once in n steps.
                 rates[step.action] = USUAL_CHOICES / log_uniform(rng, 1, longest)
-            # A fair step keeps the whole weight, since few of its kind are enabled at once.
+            # Do not divide a fair step's weight, since few steps of its action are enabled at once.
             paced[index] = rates[step.action] / (
                 1 if step.kind.is_fair else self.sizes[step.action]
             )
@@ -92,7 +93,8 @@ class ProgramPlanner(Planner):
         patience = log_uniform(rng, 1 / 64, 1 / 2)
         moving = WAIT if WAIT in self.sizes else "timeout"
         usual = self.paced([patience if s.action == moving else 1.0 for s in self.steps], rng)
-        # Few steps are enabled when timers wait, so the faults would come sooner than was drawn.
+        # Scale the weights of faults down like those of timers. Otherwise faults would come too
+        # soon, since often little but a timer competes with them.
         usual = [
             w if s.kind.is_node_step else w * patience
             for s, w in zip(self.steps, usual, strict=True)
@@ -114,11 +116,11 @@ class ProgramPlanner(Planner):
 
 
 def choice_rates(rng: Random, length: int) -> tuple[float, float]:
-    """Draw the probabilities that a choice within a step is random, instead of its usual option.
+    """Draw two probabilities that a choice within a step is made at random instead of by default.
 
-    The first is for choices of the simulated loop and kernel, such as splitting a write. It lies
-    between 1 and 1 / `length`, since a run in which every write meets its rare case would not get
-    far. The second is for the user's own choices, and is 1 in half of the runs.
+    The first is for the simulated loop and kernel, as in splitting a write. It may be as low as 1 /
+    `length`, since a run that splits every write would not get far. The second is for the user's
+    own choices, and is 1 in half of the runs.
     """
     return 1 / log_uniform(rng, 1, length), rng.choice((1, 1, 1 / 4, 1 / 16))
 

@@ -159,9 +159,10 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
 
     @override
     def __call__(self, sql: str, /) -> Any:
-        """Compile a statement, but end the check if it has bypassed `perform` and `muted`.
+        """Compile a statement, or end the check if it was not started by `perform` or `muted`.
 
-        Every cursor calls this method, even a plain `sqlite3.Cursor`, which would ignore the file.
+        This catches a plain `sqlite3.Cursor`, which would ignore the simulated file but also calls
+        this method.
         """
         if sql == BARRIER_QUERY:  # the guard against real writes asks which files are open
             return muted(self, partial(super().__call__, sql))
@@ -209,8 +210,8 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         """Close the connection. As in SQLite, its locks remain while a cursor has rows left."""
         require_thread(self)
         session = self._session
-        # An unfinished write with RETURNING commits when its cursor ends, but a closed database can
-        # no longer be stored.
+        # Refuse to close during a write with RETURNING. It would commit when its cursor ends, and
+        # by then the closed database could not be stored.
         is_writing_alone = not session.is_closed and is_writing(session) and not self.in_transaction
         if is_writing_alone and session.is_running():
             refuse_sql("closes a connection amid a RETURNING", "fetch all its rows first")
@@ -265,8 +266,8 @@ class MemoryConnection(Shortcuts, ShowsContents, sqlite3.Connection):
         options = with_owner(self, arguments, options)
         if match := SHARED_MEMORY.match(name := os.fsdecode(database)):
             # All programs in this process, and all their copies, would share a database of this
-            # name. So add the address of `life`, a token for this copy until it crashes. Holding
-            # the token keeps that address from being reused.
+            # name. So make the name unique with the address of `life`, an object that identifies
+            # this copy until it crashes. Holding `life` keeps its address from being reused.
             self._life = own_disk().life
             database = name.replace("?", f"-{object.__hash__(self._life)}?", 1)
             if match[1] == ":memory:":  # with the suffix, that name would mean a file
@@ -377,7 +378,9 @@ class Cursor(sqlite3.Cursor):
 
     @override
     def fetchmany(self, size: int | None = None) -> list[Any]:
-        """Take the rows one at a time, so that the cursor's progress counts each."""
+        """Return the next rows, fetched one at a time so that the cursor's `Progress` counts
+        each.
+        """
         size = self.arraysize if size is None else size
         if size > 0:
             return [*islice(rows_of(self), size)]
@@ -421,7 +424,9 @@ def has_rows_left(cursor: Cursor) -> bool:
 
 
 def rows_of(cursor: Cursor) -> Iterator[Any]:
-    """Iterate without the `__next__` of a program's subclass, which may call `fetchone`."""
+    """Iterate over a cursor's rows, bypassing a subclass's `__next__`, which may call
+    `fetchone`.
+    """
     with suppress(StopIteration):
         while True:
             yield Cursor.__next__(cursor)
@@ -435,10 +440,10 @@ def noting_rows(rows: Iterable[Any], taken: list[object]) -> Iterator[Any]:
 
 
 def wait_to_commit(cursor: Cursor) -> None:
-    """Raise "BUSY" early if readers would block the commit of an unfinished RETURNING statement.
+    """Raise "BUSY" if readers would block the commit of this cursor's RETURNING statement.
 
-    This applies only to aiosqlite, whose call can be retried now, but not once the statement has
-    ended.
+    This applies only to aiosqlite, which retries the call. The error must come before the statement
+    ends, since a retry is impossible afterwards.
     """
     connection: Any = cursor.connection
     if cursor._progress is None or not cursor._progress.writes or not can_wait():
@@ -465,7 +470,7 @@ def fetch(cursor: Cursor, action: Callable[[], Any]) -> Any:
 
 
 def finish(cursor: Cursor) -> None:
-    """Unlist a cursor whose statement has ended, which frees its lock and may commit."""
+    """Remove a finished cursor from `disk.cursors`, which frees its lock and may commit."""
     connection: Any = cursor.connection
     if vars(cursor).pop("_progress", None) is not None:
         connection._session.cursors.discard(cursor)
@@ -510,8 +515,9 @@ def after_statement(connection: Connection) -> None:
 def end_transaction(connection: Connection, sql: str, action: Callable[[], None]) -> None:
     """Run `commit()` or `rollback()`, which do nothing with autocommit=True.
 
-    With autocommit=False, Python begins the next transaction at once. The plan says so, or else
-    `perform` would take the old one for still open, and store nothing.
+    With autocommit=False, Python begins the next transaction at once. `plan.begins_again` tells
+    `perform` so. Otherwise it would think that the old transaction is still open, and store
+    nothing.
     """
     require_usable(connection)
     autocommit = getattr(connection, "autocommit", None)
@@ -664,7 +670,7 @@ def combined(factory: Any, own: type) -> Any:
     if factory in (Base, BaseCursor):
         return own
     if not isinstance(factory, type):
-        # There is no file that the factory could bypass.
+        # A factory that is no class is safe for a database in memory, which has no file to bypass.
         if own in (MemoryConnection, MemoryCursor):
             return factory
         refuse_real("SQLite with a factory that is no class")
@@ -691,8 +697,8 @@ def read_connection(connection: Connection) -> Iterable[object]:
     # `life` differs after a crash. `portable` removes the checker's working folder from the path.
     yield from (session.life, session.inode, portable(session.path))
     yield from (session.options, session.settings, tuple(session.transaction))
-    # Which commit the connection sees matters only under a lock, or if the program reads
-    # `data_version`. Otherwise the connection loads the latest commit before it reads.
+    # The commit that the connection last loaded matters only under a lock, or if the program reads
+    # `data_version`. Otherwise the next read loads the latest commit anyway.
     if session.held_lock() or "data_version" in session.settings:
         yield session.loaded, session.is_outdated(), session.blocks_checkpoint(), session.needs_log
     yield session.has_temporaries and image_of(connection, "temp")  # no file holds temporary tables

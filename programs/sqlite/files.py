@@ -46,8 +46,8 @@ FORMAT = slice(18, 20)
 JOURNALED, LOGGED = b"\1\1", b"\2\2"
 COUNTERS = (slice(24, 28), slice(40, 44), slice(92, 96))
 CHECKSUM_SIZE = 4
-# States compare a log's user count only up to this value, since a program may leak a connection at
-# each request.
+# States count a log's connections only up to this value. Otherwise a program that leaks a
+# connection at each request would never repeat a state.
 MAX_COMPARED_USERS = 3
 SMALL_LOG = "the write-ahead log of {} stays too small for an automatic checkpoint"
 CLOSE_FIRST = "close its connections first"
@@ -73,7 +73,7 @@ class Log:
         """Change the main file or the log, on behalf of SQLite."""
         if data is not None and data != inode.data:
             own_disk().store(inode, data)
-            # So that it is not mistaken for the program's own write.
+            # Remember the contents, so that `is_overwritten` does not blame the program for them.
             self.written = self.main.data, self.file.data
 
     def compared(self) -> tuple[object, ...]:
@@ -173,8 +173,8 @@ class Session:
             self.needs_log = True
             self.log.write(self.log.file, image + checksum(self.inode))
         # SQLite makes a checkpoint when the log has `pages` pages. Our log counts no pages, so only
-        # 1 (always) and 0 (never) are exact. Otherwise the verdict assumes that the log stays
-        # smaller.
+        # 1 (always) and 0 (never) are modelled. For other values, the verdict assumes that the log
+        # never gets that long.
         pages = self.settings.get("wal_autocheckpoint")
         if pages == "1":
             self.checkpoint(self.log)
@@ -249,7 +249,8 @@ class Session:
     def checkpoint(self, log: Log) -> None:
         """Copy the log's image to the main file, unless a reader began before the last commit.
 
-        SQLite would then copy only some pages, so a program cannot rely on the main file anyway.
+        With such a reader, SQLite would copy only some pages. A program could not rely on that
+        file, so nothing is copied.
         """
         if not any(rival.blocks_checkpoint() for rival in self.rivals()):
             log.write(log.main, log.image)
@@ -261,11 +262,13 @@ class Session:
     # ---- locks -----------------------------------------------------------------------------------
 
     def unfinished(self) -> list[Any]:
-        """Return the `Progress` of each of its statements that still has rows to give."""
+        """Return a `Progress` record for each of this connection's statements with rows left."""
         return [cursor._progress for cursor in self.cursors if cursor.connection._session is self]
 
     def held_lock(self) -> int:
-        """Return the lock of its transaction, or else that of its unfinished queries."""
+        """Return the lock held by this connection's transaction, or else by its unfinished
+        queries.
+        """
         return self.lock or max((each.lock for each in self.unfinished()), default=UNLOCKED)
 
     def rivals(self) -> Iterator[Session]:
@@ -292,9 +295,9 @@ class Session:
         return self.log is None and bool(self.rival_lock())
 
     def require_lock(self, lock: int) -> None:
-        """Raise SQLite's own error unless this connection can have `lock`. The caller records it.
+        """Raise SQLite's own error unless this connection can have `lock`. This takes no lock.
 
-        SQLite would wait, but the program cannot free a lock meanwhile, so this fails at once.
+        Real SQLite would wait first. That is skipped, since the blocked program could free no lock.
         """
         # With these options of a URI, a conflict follows other rules than those modelled here.
         for rival in self.rivals():

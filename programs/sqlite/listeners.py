@@ -120,7 +120,8 @@ def own_listeners() -> Listeners:
 
 def listen(_node: object, key: Any, /, *arguments: Any, **options: Any) -> None:
     if outside_caller() is not None and is_shared(key) and is_faithful():
-        # Run unguarded: on meeting new code, the guards would swap the listeners out halfway.
+        # Pause the guards against impure code. On meeting new code, they would remove the program's
+        # listeners in the middle of this call.
         handler_effects("listen").unguarded(own_listeners().listen, key, arguments, options)
     else:
         as_real(key.listen, *arguments, **options)

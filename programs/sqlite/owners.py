@@ -42,9 +42,9 @@ class Owner:
             RUNNING.job.is_in_thread_of[self] = True
 
     def require_current(self) -> None:
-        """Raise ProgrammingError if the caller is in another thread, except outside a step.
+        """Raise ProgrammingError if the caller's simulated thread did not open the connection.
 
-        So properties and finalizers may use any connection.
+        Nothing is raised outside a step, so properties and finalizers may use any connection.
         """
         disk = running_disk()
         if disk is None or disk.life is not self.life:
@@ -70,7 +70,10 @@ class Owner:
 
 
 def running_pool() -> object:
-    """Return the running job's executor, its class for a default pool, or None in the loop."""
+    """Identify the running job's pool: its executor, or the class of a default executor.
+
+    Return None if no job is running.
+    """
     return None if RUNNING.job is None else RUNNING.job.job.pool
 
 

@@ -66,7 +66,8 @@ def answer_pragma(connection: Mirror, sql: str) -> str:
         refuse_sql("uses PRAGMA schema_version", "use user_version")
     if NO_SETTING.fullmatch(match[2]) or name in ("data_version", "page_size", "encoding"):
         catch_up(connection)  # their answers come from the file's content
-    # Only changes of `data_version` matter. Once it is in the settings, `catch_up` increments it.
+    # Programs only look for changes of `data_version`. So it is tracked from its first use: once it
+    # is in the settings, `catch_up` increments it.
     if name == "data_version":
         session.require_lock(READING)
         return query([name], [session.settings.setdefault(name, 1)])
@@ -87,7 +88,7 @@ def query(columns: Sequence[str], *rows: Sequence[object]) -> str:
 
 
 def journal_mode(connection: Mirror, mode: str | None) -> str:
-    """Try to change the mode, and return the one in force. Only WAL outlasts the connection."""
+    """Try to set the journal mode, and return the mode in force. Only WAL is saved in the file."""
     session = connection._session
     catch_up(connection)
     session.require_lock(READING)  # for the schema
@@ -109,7 +110,8 @@ def journal_mode(connection: Mirror, mode: str | None) -> str:
         session.store(with_header(image_of(connection), LOGGED if mode == "wal" else JOURNALED))
     if mode in ("memory", "off"):  # a real crash within a commit could then corrupt the file
         session.clock.precision.assume(session.clock.name, WHOLE_COMMITS)
-    # Do not record "wal", which the header shows, or the default "delete": that would add states.
+    # Record neither "wal", which the header shows, nor the default "delete". Recording them would
+    # make equivalent states differ.
     session.settings.pop("journal_mode", None)
     if mode not in ("wal", "delete"):
         session.settings["journal_mode"] = mode

@@ -186,17 +186,19 @@ def begin_implicitly(connection: Mirror, plan: Plan) -> None:
 
 
 def perform(connection: Mirror, plan: Plan, parameters: object, action: Callable[[], Any]) -> Any:
-    """Take the plan's lock for `action`, which runs the statement, and return its result.
+    """Take the plan's lock, call `action` to run the statement, and return its result.
 
-    Even if it fails, the lock and the statement are recorded. If no transaction is open afterwards,
-    the data is stored and the lock released, unless a write with RETURNING still has rows left.
+    The lock and the statement are recorded even if it fails. If no transaction is open afterwards,
+    the data is stored and the lock released. A write with RETURNING postpones that until its last
+    row.
     """
     session = connection._session
     if plan.writes and RUNNING.effects is None:  # no step is running
         raise ModelError("a property cannot change the database of a program")
     lock = acquire(connection, plan)
     was_in_transaction = connection.in_transaction
-    # The connection refuses any statement that runs without this flag, as it would miss the file.
+    # The connection refuses a statement without this flag, since it would bypass the simulated
+    # file.
     was_performing, session.is_performing = session.is_performing, True
     session.results = []
     is_done = False
@@ -275,8 +277,8 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
 def release(connection: Mirror, must_commit: bool) -> None:
     """End a transaction: store its data in the file, and give up its lock.
 
-    `must_commit` means that the transaction was a single statement, which raises "BUSY" if a reader
-    blocks the commit. The next statement then reloads the file, which undoes the write.
+    `must_commit` is set for a write outside any explicit transaction. If a reader blocks its
+    commit, "BUSY" is raised. The next statement then reloads the file, which undoes the write.
     """
     session = connection._session
     lock = session.lock
@@ -313,7 +315,7 @@ def is_writing(session: Session) -> bool:
 
 
 def set_lock(connection: Mirror, lock: int) -> None:
-    """Change a connection's lock, and keep the disk's list of those that hold one up to date."""
+    """Set a connection's lock, and update the disk's list of connections that hold a lock."""
     session = connection._session
     session.lock = lock
     holders = own_disk().transactions
@@ -367,7 +369,7 @@ def image_of(connection: Mirror, name: str = "main") -> bytes:
 
 
 def data_of(connection: Mirror) -> object:
-    """Return what determines all the data that a connection sees now."""
+    """Return a value for comparing states that determines all data this connection now sees."""
     session = connection._session
     temporaries = session.has_temporaries and image_of(connection, "temp")
     return session.loaded, tuple(session.transaction), temporaries

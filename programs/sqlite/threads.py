@@ -42,7 +42,8 @@ class Statement(Job):
     def is_ready(self) -> bool:
         """Return whether the search may run this job now.
 
-        A blocked job is run, and gives up, only after its timeout and if nothing else can run.
+        A job that waits for a lock is ready only once its timeout has passed and nothing else can
+        run. That run is its last try.
         """
         if not self.is_blocked:
             return super().is_ready()
@@ -56,7 +57,7 @@ class Statement(Job):
         # Only a connection to a file has `_may_wait`. A job that is still blocked has timed out.
         can_wait = hasattr(database, "_may_wait") and not self.is_blocked
         self.may_wait = can_wait and database._may_wait()
-        # A batch cannot be tried twice, so it waits beforehand.
+        # `executemany` and `executescript` cannot be retried, so they wait for locks beforehand.
         if self.may_wait and self.is_batch() and self.may_meet_lock(database) and self.patience():
             self.wait()
         else:
@@ -134,7 +135,9 @@ class Worker(Workers):
         pass
 
     def is_running(self) -> bool:
-        """Return whether this worker's program is in a step, which a finalizer may not be."""
+        """Return whether this worker's program is taking a step. A finalizer may call at any
+        time.
+        """
         return RUNNING.effects is not None and asyncio._get_running_loop() is self.loop
 
     def put_nowait(self, item: Any) -> None:

@@ -2,10 +2,11 @@
 
 asyncio does not record that, and `sys.settrace` cannot see `Task.cancel`, which is written in C. So
 this module tracks the current *agent*: the timer that has fired, or the user's line that is
-running. Before the agent changes, it is blamed for each new request to cancel a task.
+running. Whenever the agent changes, the old agent is blamed for the tasks that were cancelled
+meanwhile.
 
-A callback inherits the agent that scheduled it, and a task that is being cancelled passes its agent
-on. So the children of a `TaskGroup` blame the timeout around that group.
+A callback inherits the agent that scheduled it. A cancelled task that cancels others passes its
+agent on. So if a timeout surrounds a `TaskGroup`, the group's children blame that timeout.
 """
 
 from __future__ import annotations

@@ -53,7 +53,7 @@ class Effect:
 
 
 class Raised(NamedTuple):
-    """An exception, at the innermost line of the user's that it has passed."""
+    """An exception, with the innermost line of user code that it has passed through."""
 
     kind: str
     summary: str
@@ -157,8 +157,8 @@ class ProgramWatch(LineWatch):
     def note_error(self, error: BaseException, way: TracebackType | None, frame: FrameType) -> None:
         if not is_a(error, Exception) or is_a(error, SIGNALS):
             return
-        # Skip an error that an inner frame has reported. A known address alone does not prove that,
-        # since a freed error's address may be reused.
+        # Skip an error that an inner frame has reported. Check its traceback too, since a known
+        # address may be that of an earlier, freed error.
         inner = walk_tb(way.tb_next if way else None)
         if address(error) in self.raised and any(self.is_watched(each) for each, _ in inner):
             return

@@ -40,7 +40,7 @@ class CompactSteps:
             *(step.number for step in trace.steps if not step.step.kind.is_node_step),
         }
         self.writes = {step.number for step in trace.steps if changes_data(step)}
-        # By step, the messages that it sends, and those that it loses or cuts off.
+        # For each step, the messages that it sends, loses or cuts off.
         self.traffic: dict[int, list[TrackedMessage]] = defaultdict(list)
         for message in track_messages(trace.model, trace.vectors[0], trace.steps, lambda _: False):
             self.traffic[message.sent_at].append(message)
@@ -95,7 +95,7 @@ class CompactSteps:
         return short
 
     def is_prompt(self, message: TrackedMessage) -> bool:
-        """Return whether a message arrives undisturbed, so that its sending need not be shown."""
+        """Return whether a message arrives too soon to get stale, so its send may be hidden."""
         if message.fate != DELIVERED or message.ended_at is None:
             return False
         on_its_way = range(message.sent_at + 1, message.ended_at)

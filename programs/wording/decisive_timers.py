@@ -1,12 +1,12 @@
 """Pick the timers to name when a trace explains why a delay has caused a failure.
 
 The sentence is like "the reply is delayed by 5 s, so the client's timeout fires first". The search
-tries longer and longer delays, and reports the first that fails. Each length is *aimed* at a timer:
-the delayed input, or a timer that this input starts, comes just after it. So the timer aimed at is
-named, with two exceptions:
+*aims* each delay at some timer. That is, it picks the length so that the delayed input, or a timer
+that this input starts, comes just after that timer. It reports the shortest delay that fails. So
+the sentence names the timer aimed at, with two exceptions:
 
-* If it is the pause before a retry, the timeout that led to the retry is named too.
-* If it is irrelevant, such as a poll, a later timeout that the lost time makes expire is named.
+* If that timer is the pause before a retry, the timeout that led to the retry is named too.
+* If it is irrelevant, such as a poll, a timeout that expires later because of the delay is named.
 
 If no timer qualifies, the length itself matters, as for a token that expires.
 """
@@ -55,9 +55,9 @@ def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
 
 
 def aims(steps: Sequence[TraceStep], end: float) -> Iterator[float]:
-    """Yield the possible due times of the timer at which a delay until `end` was aimed.
+    """Yield the times at which the timer that a delay was aimed at may be due.
 
-    `live/planned/lengths.py` chooses those delays.
+    The delay ends at `end`. `live/planned/lengths.py` chooses such delays.
     """
     yield end
     for step in steps:

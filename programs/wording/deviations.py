@@ -103,7 +103,7 @@ def is_arrival(step: TraceStep, postponed: Postponed, end: float) -> bool:
 
 
 def overlap(trace: Trace, deviation: Deviation, steps: Sequence[TraceStep]) -> DeviationText | None:
-    """Describe an overlap of two inputs as "Y while a is still busy with X".
+    """Describe an input Y that arrives during input X, as "Y while a is still busy with X".
 
     Returns None if no program pauses in the deviation's step.
     """
@@ -184,7 +184,8 @@ def postponed_name(step: TraceStep, postponed: Postponed) -> str:
 
     match postponed.action, dict(postponed.arguments):
         case _, {"from": sender, "to": receiver}:
-            # With several connections, the label does not say whose message it is.
+            # The step does not say which connection is meant, so name the message only if all
+            # candidates have the same name.
             heads = names("deliver", sender, receiver)
             return heads[0] if len({*heads}) == 1 else f"a message from {sender} to {receiver}"
         case "relink", {"node": node} if requests := names("relink", node):

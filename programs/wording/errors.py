@@ -64,10 +64,10 @@ def is_repeat(error: Raised, step: TraceStep, node: str) -> bool:
 
 
 def errors_before_failure(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the lines on the errors that a failing step raises before its fatal one.
+    """Yield a line for the errors that a failing step raises before its fatal error.
 
-    They come from a rerun that cannot repeat the step's choices. So nothing is yielded if the step
-    made choices, or if the rerun does not meet the same failure.
+    They are found by a rerun, which cannot repeat choices made within the step. So nothing is
+    yielded if the step made choices, or if the rerun does not meet the same failure.
     """
     failure = step.error
     if not isinstance(failure, HandlerError) or not isinstance(failure.source, HandlerCall):

@@ -32,7 +32,7 @@ VERBS["close notify"] = "close"
 
 
 def kind_of(message: object) -> str:
-    """Return the kind of a segment, or of the one that a request stands for.
+    """Return the kind, such as "connect", of a TCP or UDP segment or of a request to the network.
 
     Anything else, such as a plain node's message, gives "", and is thus never folded.
     """
@@ -53,7 +53,7 @@ def are_orderly(step: TraceStep, messages: Iterable[object]) -> bool:
 
 
 def inputs_of(step: TraceStep) -> list[object]:
-    """Return the request that a step serves, and what nodes receive in it."""
+    """Return the network request that a step carries out, and the messages that it delivers."""
     return [arguments[-1] for _, event, arguments in step.events if event in ("served", "receive")]
 
 
@@ -110,7 +110,8 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     yield from presenter.connection_changes(step)
     yield from message_changes(step)
     yield from presenter.losses(step)
-    # A program's `life` is a new object if the program ran. Its `scene` says where tasks wait.
+    # A `life` is a program's inputs so far, and is a new object if the program ran in this step.
+    # Its `scene` says where the tasks wait.
     before, after = lives_around(step)
     opens = all(verb_of(step, each) == "open" for each in inputs_of(step))
     yield from library_moves(step)
@@ -212,5 +213,5 @@ def folded(
 
 
 def served_request(step: TraceStep) -> Post | Close | None:
-    """Return the request of a program that a step serves, if it serves one."""
+    """Return the program's network request that a step carries out, or None."""
     return next((arguments[0] for _, event, arguments in step.events if event == "served"), None)

@@ -65,7 +65,8 @@ def idle_rounds(trace: Trace) -> Iterator[Fold]:
         repeats = {length: repetitions(keys, start, length) for length in lengths}
         length = max(lengths, key=lambda length: length * repeats[length])
         run = steps[start : start + length * repeats[length]]
-        # Jobs of one name may do different things, such as the queries of a database.
+        # Do not fold rounds of executor jobs alone: jobs of one name, such as database queries, may
+        # do different things.
         if len(run) >= MIN_FOLD and not all(map(is_job, run)):
             yield Fold(numbers_of(run), rounds_text(steps[start - length : start], run))
             start += len(run)
@@ -98,7 +99,7 @@ def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
     lives = [life for name, life in after.items() if life is not before[name]]
     scenes = [life.scene for life in lives]
     errors = tuple(error.site for life in lives for error in life.causes.caught)
-    # Tasks are numbered as they begin, so their names differ from round to round.
+    # Compare where tasks wait, not their names, whose numbers differ from round to round.
     places = tuple(wait.place for scene in scenes for wait in scene.waits)
     timers = tuple((timer.seconds, timer.place) for scene in scenes for timer in scene.fired)
     cause = job_run_by(step) if is_loop_timeout(step) else identity(step.consumed)

@@ -48,9 +48,9 @@ class Outline:
 def outline(program: Any) -> Outline:
     """Return what a trace shows of a program: its public attributes, and the user's globals.
 
-    The loop's `globals` has those that this program has changed, labelled "module.name". The
-    model's own file has a module name in angle brackets, and a function's cache ends in "()". RULES
-    names the settings of `Program`, such as `overlaps`.
+    Only globals that this program has changed are shown. Function caches (labels that end in "()")
+    and settings such as `overlaps` (RULES) are left out. A module name in angle brackets is the
+    model's own file.
     """
     copier = Copier(program)
     result = Outline()
@@ -96,7 +96,7 @@ class Copier:
         self.program = program
         self.copies: dict[int, Any] = {id(program): Verbatim("<self>")}  # by address
         self.serials = count()
-        # A cache that outlasts the copy would keep the classes alive.
+        # Cache per copier, since a global cache would keep the classes alive.
         self.is_machinery: Callable[[type], bool] = cache(is_machinery)
         self.inherited_names: Callable[[type], set[str]] = cache(inherited_names)
 
@@ -200,10 +200,11 @@ def is_machinery(kind: type) -> bool:
 
 
 def inherited_names(kind: type) -> set[str]:
-    """Return the names that a user's class inherits from a library class, and never mentions.
+    """Return the names that a user's class inherits from a library class, but never mentions
+    itself.
 
-    Traces hide them, so a subclass of a library's server shows its own data, but not the server's
-    settings.
+    Traces hide these attributes. A subclass of a library's server thus shows its own data, without
+    the server's settings.
     """
     if module_origin(kind.__module__) is not Origin.USER:
         return set()

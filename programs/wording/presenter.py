@@ -88,12 +88,12 @@ class ProgramWording(NodeWording):
 
     @override
     def link_changes(self, node: str, old: NodeState, new: NodeState) -> Iterable[SlotChange]:
-        """Say nothing of links: a program knows only its sockets."""
+        """Return no lines about the node's links, since a program knows only its sockets."""
         return ()
 
     @override
     def clocks(self, node: NodeState) -> Iterable[tuple[Any, ...]]:
-        """Show no deadlines of timers: each task says how long it waits."""
+        """Return no timer deadlines, since the line of each task says how long it waits."""
         return ()
 
 
@@ -217,10 +217,10 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def failed_headline(self, step: TraceStep) -> str | None:
-        """Return the headline of a step that raises, without the checker's handler names.
+        """Return the headline of a step that raises, such as "a receives ..." or "a restarts".
 
-        A step that consumes and receives nothing is a start or restart. None selects the usual
-        wording, for a plain node or an error outside a handler.
+        It avoids the checker's handler names. Return None to get the usual wording, for a plain
+        node or an error outside a handler.
         """
         if step.consumed is not None:
             return self.headline(step)
@@ -266,9 +266,10 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
-        """Return the changes, each with the source lines that made it, also for sent messages.
+        """Return the changes and sent messages, each with the source lines that caused it.
 
-        Messages need lines because a program may keep all of its state on a server.
+        Messages get lines too, since a program that keeps its state on a server shows no other
+        change.
         """
         with self.rerunning():
             return [with_sending_lines(step, each) for each in super().with_lines(step, changes)]
@@ -407,7 +408,9 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
-        """Return a step's lines on connections, or none for a close, which the headline shows."""
+        """Return a step's lines on connections. A close gets none, since its headline says it
+        all.
+        """
         return () if isinstance(served_request(step), Close) else super().connection_changes(step)
 
     @override
@@ -482,8 +485,8 @@ class ProgramPresenter(NodePresenter):
 def dialled_ends(step: TraceStep) -> list[End]:
     """Return both ends of the connection that a program's dial opens in this step, or else `[]`.
 
-    The dialler's end comes first. No event has the dialler's number for the connection, so it is
-    taken from `peer_number` of the peer's end.
+    An end is (node, peer, the node's number for the connection), and the dialler's comes first. No
+    event has the dialler's number, so it is read from `peer_number` of the other end.
     """
     request = served_request(step)
     if not isinstance(request, Post) or request.segment.kind != "connect":
@@ -563,7 +566,7 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
             f"{node}→{dial.other}", f"+ {text}", sent=(node, dial.other, dial.segment)
         )
 
-    # Compare the texts too: an equal request may be for a new connection that reuses the number.
+    # A request is old only if its text matches too, since a new connection may reuse an old number.
     earlier = [(dial, change(dial, step.names_before)) for dial in was]
     for dial in now:
         if (entry := (dial, change(dial, step.names_after))) in earlier:

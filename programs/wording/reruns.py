@@ -60,7 +60,7 @@ class Life:
     def __init__(
         self, state: LocalState, history: Sequence[Derivation], reruns: list[Rerun] | None = None
     ) -> None:
-        """`reruns` holds at most one real program instance, left by an earlier life for reuse."""
+        """Store the calls. `reruns` may hold one program instance that an earlier life has left."""
         # Shared with the later lives, so that a long trace does not start afresh for each scene.
         self.reruns = [] if reruns is None else reruns
         self.state = state
@@ -90,8 +90,8 @@ class Life:
     def continued_to(self, node: MergedSnapshot) -> Life:
         """Return a life that ends in the state `node`.
 
-        That is this life if possible, extended by one passing of time if needed, which avoids
-        rerunning all inputs. Otherwise it is the life by which the search first reached `node`.
+        Prefer this life, extended by one passing of time if needed, since that avoids rerunning all
+        inputs. Otherwise return the life by which the search first reached `node`.
         """
         if self.leads_to(node):
             return self
@@ -117,7 +117,9 @@ class Life:
         return Life.of(end)
 
     def failing(self, call: HandlerCall) -> Life:
-        """Return this life extended by a call that raises. Only its scene's timers are reliable."""
+        """Return this life extended by a call that raises. In its `scene`, trust only the
+        timers.
+        """
         return Life(self.state, [*self.history, Derivation(self.state, call, ())])
 
     @property
@@ -137,7 +139,8 @@ class Life:
         Garbage collection is disabled meanwhile, since finalizers would change the program.
         """
         definition = self.state.definition
-        # If only time has passed, reuse the earlier scene, unless a bound may have stopped a clock.
+        # If only time has passed, reuse the earlier scene. Do not if a search limit such as
+        # `clock_limit` may have stopped a clock.
         if self.before_waits is not None and not definition.precision.cuts:
             return self.before_waits.scene._replace(fates=(), started=()), Causes()
         with COPIES.uncollected():

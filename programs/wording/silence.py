@@ -20,11 +20,10 @@ FIXES = {"clock_limit": "raise clock_limit", "dormant_timers": "use clock_limit 
 
 
 def silence_notes(trace: Trace) -> Iterator[str]:
-    """Yield a note for each program and setting without which the trace might be impossible.
+    """Yield a warning for each program and setting whose silenced timer may explain the trace.
 
-    `scene` describes a program at the trace's end. The timers in `scene.silenced` matter if the
-    trace hangs while the program is up. `scene.overtaken` is a dormant timer whose deadline has
-    passed, which matters in any trace.
+    A silenced timer matters if the trace hangs while its program is up. A timer in `dormant_timers`
+    also matters in any trace that has passed its deadline (`scene.overtaken`).
     """
     end = trace.vectors[-1]
     last = trace.steps[-1] if trace.steps else None
@@ -35,8 +34,8 @@ def silence_notes(trace: Trace) -> Iterator[str]:
             continue  # to run the program again takes time
         scene = (Life.of(node) if last is None else lives_around(last)[1][name]).scene
         overtaken = scene.overtaken
-        # A step that raises leaves the state unchanged, but its timer may have passed a dormant
-        # one.
+        # If the last step raises, the final state omits it. Rerun that step, since its timer may
+        # have fired after a dormant timer's deadline.
         if last and last.error and is_loop_timeout(last) and last.arguments["node"] == name:
             overtaken = (timeout_scene(last) or scene).overtaken
         is_hanging = trace.is_hang and name in programs_in(trace.model, end, only_up=True)

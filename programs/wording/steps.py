@@ -97,7 +97,7 @@ def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
 def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
     """Return the scene of each running program after `position` steps.
 
-    At 0 there is no step to ask, so each life is the way in which the search started the program.
+    At position 0, the scenes come from rerunning the start of each program, as the search made it.
     """
     state = trace.vectors[position]
     if position:
@@ -116,7 +116,7 @@ def firing_text(timer: Timer, early: str = "") -> str:
 def is_loop_timeout(step: TraceStep) -> bool:
     """Return whether a step is a timeout of a program, rather than of a plain node.
 
-    EVENTS gives the handler that an action calls. A user's move of the same name has no "node".
+    A user's own environment step called "timeout" has no "node" argument, and gives False.
     """
     if EVENTS.get(step.action) != "timeout":
         return False
@@ -160,9 +160,9 @@ def job_run_by(step: TraceStep) -> str | None:
 def timeout_headline(step: TraceStep) -> str:
     """Return the sentence for a step that a program takes without a message.
 
-    The model calls each a timeout, but the user sees a job run, the loop resume, or the clock
-    advance. The scene after the step tells which of the program's own timers that made due. One is
-    described here; several are only counted, and `task_changes` lists them.
+    The model calls every such step a timeout. The sentence says instead that a job runs, the loop
+    resumes, or the clock advances. If one of the program's timers fires, it is described. Several
+    are only counted, and `task_changes` lists them.
     """
     name = step.arguments["node"]
     if job := job_run_by(step):
@@ -280,9 +280,9 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
 def cut_starts(trace: Trace) -> Iterator[str]:
     """Yield lines on each program that crashed while starting: its files, and the crash.
 
-    Programs start before the trace's step 1, so no step would show this. `call.cut` is set if a
-    crash interrupted the call. The call is then run again, without the checks for impure code,
-    since only its last send describes the `moment` of the crash.
+    Programs start before the trace's step 1, so no step would show this. The interrupted call is
+    run again, without the checks for impure code, to learn the `moment` of the crash from its last
+    send.
     """
     for name, node in programs_in(trace.model, trace.vectors[0]).items():
         life = Life.of(node)

@@ -30,10 +30,10 @@ STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
 
 
 def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool = False) -> Any:
-    """Read a program's clock on behalf of the code that has called one of these stubs.
+    """Return a program's time for the code that has called one of these stubs.
 
-    `unit` is the result's unit in nanoseconds, and `as_date` asks for a real number. The caller's
-    frame is passed on because the clock watches the program's code, but trusts asyncio's.
+    `unit` is the result's unit in nanoseconds, and `as_date` asks for a real number. The clock gets
+    the caller's frame, since it tracks how the program uses a reading, but not how asyncio does.
     """
     frame: FrameType = sys._getframe(1)
     while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:
@@ -47,10 +47,10 @@ def reader(name: str, unit: int) -> Callable[[Any], Any]:
 
 
 def deadline(program: Any, timer: Any) -> Any:
-    """Stand for `when()` of a timer or timeout: return its deadline, which is a clock reading.
+    """Replace `when()` of a timer or timeout: return its deadline, which is a clock reading.
 
-    If the caller is neither asyncio nor the checker, the clock watches it from now on, just as if
-    it had read the time itself.
+    Unless the caller is asyncio or the checker, this counts as reading the time, so the clock
+    tracks the caller's uses from now on.
     """
     caller = sys._getframe(2)  # beyond the stub's dispatcher
     if not module_of(caller).startswith(LIBRARY):
@@ -77,7 +77,8 @@ def conversion(name: str) -> Callable[..., Any]:
 
     def convert(program: Any, *arguments: Any) -> Any:
         arguments = with_time(name, arguments, lambda: read(program, as_date=True))
-        # Pause the guards against the real clock: they cannot see that this call is given a time.
+        # Pause the guards that forbid the real clock. They cannot see that this call is given a
+        # time, and so reads no clock.
         effects: Any = CURRENT.value
         result = effects.unguarded(original, *arguments)
         if name == "strftime" and not is_date(result):  # only a part of a date, such as the hour

@@ -29,7 +29,7 @@ TRUTH_TESTS = ("IF_TRUE", "IF_FALSE", "_OR_POP", "TO_BOOL", "UNARY_NOT")  # opna
 
 
 class Limit(NamedTuple):
-    """An instruction at which a node tests a number, and the side from which the number comes."""
+    """An instruction at which a node tests a number, and whether the number is above the limit."""
 
     node: str  # the node's name; for a property, the names of the programs that it takes
     place: str
@@ -58,7 +58,7 @@ class MarginWatch:
         if code.co_filename in self.foreign_files:
             return None
         if not is_users(frame):
-            # User code may share a name such as "<string>".
+            # Do not cache a name such as "<string>", which user code may have too.
             if not code.co_filename.startswith("<"):
                 self.foreign_files.add(code.co_filename)
             return None
@@ -114,7 +114,7 @@ def margin_of(frame: FrameType, operands: Operands) -> Margin | None:
         if is_number(number) and is_number(modulus) and modulus > 0:
             return Margin(modulus - number % modulus, may_be_count(number))
         return None
-    # From Python 3.15, a loop keeps an index above its iterator.
+    # From Python 3.15, a loop's iterator is second on the stack, below an index.
     (value,) = operands.read(frame, 1) or operands.read(frame, 2)
     if type(value) is RANGE_ITERATOR:
         return Margin(value.__length_hint__(), may_be_count=True)  # type: ignore[attr-defined]
@@ -127,7 +127,7 @@ def difference(left: Any, right: Any) -> Margin | None:
     if type(left) is timedelta and type(right) is timedelta:
         return Margin(left.total_seconds() - right.total_seconds(), may_be_count=False)
     if issubclass(type(left), datetime) and issubclass(type(right), datetime):
-        # To convert between two zones might run the program's code.
+        # Converting between two time zones might run the program's code.
         if left.tzinfo is not right.tzinfo:
             return None
         return Margin(datetime.__sub__(left, right).total_seconds(), may_be_count=False)

@@ -186,9 +186,9 @@ class ClockObservation:
     def read(self, clock: Readings, unit: int, is_wall: bool) -> Any:
         """Return what the program would read next from `clock`, plus that clock's entry in `waits`.
 
-        Unlike a program's own reading, this does not add a microsecond to later readings. `units`
-        and `has_plain_readings` help the caller choose later times at which to check the property
-        again.
+        Unlike a program's own reading, this does not advance the clock by a microsecond. It updates
+        `units` and `has_plain_readings`, from which the caller picks later times to recheck the
+        property.
         """
         if clock not in self.clocks:
             self.refuse(NO_PROGRAM)
@@ -250,9 +250,9 @@ class ClockObservation:
         return self.programs[-1] if len({clock.name for clock in self.clocks}) == 1 else None
 
     def holder(self, value: object) -> Any:
-        """Return the program that is or holds an object, or None.
+        """Return the program that holds `value` or is `value` itself, or else None.
 
-        Strings, numbers and the like may be shared by accident, and so belong to nobody.
+        Strings, numbers and the like may be shared by accident, and so belong to no program.
         """
         if type(value) in ATOMS or id(value) in self.shared or issubclass(type(value), Net):
             return None
@@ -260,8 +260,8 @@ class ClockObservation:
             if value is program or id(value) in map(id, vars(program).values()):
                 return program
         if id(value) not in self.owners:
-            # Walk all programs in lockstep: each has thousands of parts, but the object is usually
-            # near the top of its owner.
+            # Search all programs in lockstep, not one after another: each has thousands of parts,
+            # but the object is usually near the top of its owner.
             rows = zip_longest(*map(reachable, self.programs))
             places = (place for row in rows for place, part in enumerate(row) if part is value)
             # The cache keeps the object alive, so that no other gets its address.

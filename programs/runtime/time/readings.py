@@ -1,7 +1,8 @@
 """Produce the values that a program gets from `time.time()`, and learn how states must keep them.
 
-Such a value is a *reading*. Two states may count as equal only if the program cannot tell them
-apart by its readings. The node's *level* says how much of the time a state holds:
+Such a value is a *reading*. The less of the time states hold, the fewer states there are. But two
+states may count as equal only if the program cannot tell them apart. The node's *level* says what a
+state holds:
 
     RELATIVE  the age of each reading, up to `memory`; older readings are *forgotten*, and all equal
     PHASE     also the fraction of the current second, for code that rounds up to whole seconds
@@ -9,17 +10,15 @@ apart by its readings. The node's *level* says how much of the time a state hold
     PLAIN     the time itself; readings are real numbers, whose uses cannot be seen
 
 Below PLAIN, a reading is a *stand-in*, an object that poses as a number. If a use of it depends on
-more than the state holds, it calls a `need_` method here. The need is noted in the shared
-`precision`, and the search restarts. So the level and the memory are fixed within one search, and
-only grow from one search to the next. From ABSOLUTE on, each reading makes later readings a
-microsecond later, which is the *drift*.
+more than the state holds, it calls a `need_` method here. That records the need in the shared
+`precision`, and restarts the search. So the level and the memory grow only between searches.
 
-Times and durations are in nanoseconds. `time.now` and the wall clock start at `EPOCH`, and the
-monotonic clock at `UPTIME`. The stand-in is an `Instant` below ABSOLUTE, and a result of `stamp` at
-ABSOLUTE. `bare(revealed(t))` turns either into a real number. A reading is *exact* if only the
-start and timers have led to it (`time.is_on_time`). After a message, a real clock could show any
-later time. A *common clock* is shared by all programs, in searches that make one execution at a
-time.
+From ABSOLUTE on, each reading advances the clock by a microsecond, called *drift*. A reading is
+*exact* if only the start and timers have led to it: after a message, a real clock could show any
+later time. Searches that make one execution at a time give all programs a *common clock*.
+
+Times are in nanoseconds. `time.now` and the wall clock start at `EPOCH`, and the monotonic clock at
+`UPTIME`. `bare(revealed(t))` turns a stand-in into a real number.
 """
 
 from __future__ import annotations
@@ -49,10 +48,9 @@ MILLISECOND = 1_000 * MICROSECOND
 # How many steps may add drift while the time stands still. Without a limit, drift would make new
 # states forever.
 MAX_DRIFTING_STEPS = 20
-# These functions of asyncio turn a delay into a deadline. Each value is the number of readings made
-# from that call until the timer is set; those do not count as uses of the time. A deadline that the
-# program supplies, as to `timeout_at`, does count, since the moment at which it fires reveals the
-# time.
+# These asyncio functions read the clock only to turn a delay into a deadline, which tells the
+# program nothing. Each value is the number of readings to discount, from that call until the timer
+# is set. `timeout_at` is not listed: when the program's own deadline fires, that reveals the time.
 READINGS_OF_WAIT = {"BaseEventLoop.call_later": 2, "timeout": 3}
 # These modules note when an SQL statement was compiled, only to log its age. Whether it is compiled
 # depends on a cache that all programs share, so their readings must not change a clock.
@@ -127,8 +125,8 @@ class Readings:
     def may_be_read(self) -> bool:
         """Return whether the program may hold a reading of this clock.
 
-        At the level PLAIN, assume so, since some execution has made one. A common clock is always
-        at PLAIN, so there the drift shows whether the clock has been read.
+        The level PLAIN implies that some execution has read the clock, so assume that this one has.
+        But a common clock starts at PLAIN, so it counts as read only once it has drifted.
         """
         if self.precision.has_common_clock:
             return self.drift > 0
@@ -143,10 +141,10 @@ class Readings:
         return self.time.now % SECOND if self.level == PHASE else None
 
     def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
-        """Return the time in seconds, or with a `unit` of 1 in nanoseconds.
+        """Return the time in seconds, or in nanoseconds if `unit` is 1.
 
-        The level decides its type. An audit sets `precision.number` to choose between the real
-        number and its stand-in, and so tests that the program treats both alike.
+        The level decides the result's type. To test that a program treats a stand-in like the real
+        number, an audit sets `precision.number`, which then picks one of the two.
         """
         moment = self.new_moment(is_wall, is_exact)
         if self.level < ABSOLUTE and self.precision.number is None:
@@ -174,8 +172,8 @@ class Readings:
     ) -> Any:
         """Return a reading for the code in `frame`. With `as_date`, it is a real number.
 
-        What asyncio does with a reading is known. Any other code is watched from now on, and `uses`
-        warns if that code relies on a time that could really have been later.
+        asyncio's own code is trusted. Other code is watched from now on, and `uses` warns if it
+        relies on an inexact reading.
         """
         if (observer := current_observer()) is not None:  # a property calls `loop.time()`
             return observer.read(self, unit, is_wall)
@@ -203,8 +201,7 @@ class Readings:
                 self.uses.converted(frame, self.time.now if is_wall else None)
             return bare(revealed(reading))
         if self.level >= ABSOLUTE and not is_exact:
-            # C code can read a subclass of float unnoticed, so sent data is searched for this
-            # value.
+            # C code can serialize this number unnoticed, so look for it in the data sent.
             self.uses.look_for_stamp(bare(reading) * unit / SECOND, frame)
         return reading
 
@@ -255,8 +252,8 @@ class Readings:
         if not (seconds := bare(revealed(when))) * SECOND < LATEST:
             return math.inf
         wait = nanoseconds(seconds) - UPTIME + EPOCH - self.time.now - self.drift
-        # A delay computed from readings includes some drift, so no tick would divide it. Round it
-        # to milliseconds if the drift explains the difference.
+        # A delay computed from readings includes some drift, so it would be no multiple of the
+        # model's time step. Round it to milliseconds if the drift explains the difference.
         rounded = round(wait / MILLISECOND) * MILLISECOND
         if rounded > 0 and abs(wait - rounded) <= self.drift:
             wait = rounded
@@ -275,10 +272,10 @@ class Readings:
             self.rank_readings(node, effects)
 
     def rank_readings(self, node: Node, effects: Effects) -> None:
-        """Give each reading that the node still holds a rank, in the order in which they were made.
+        """Number the readings that the node still holds, in the order in which they were made.
 
-        States hold ranks because the count of calls would never repeat. `freeze` serves only to
-        visit the whole node: each reading that it meets adds itself to `found`.
+        States hold these ranks, since serial numbers only grow, and no state would recur. `freeze`
+        serves only to visit the whole node: each reading that it meets adds itself to `found`.
         """
         found: set[Any] = set()
         self.found = found
@@ -329,7 +326,7 @@ class Readings:
         self.need("order", 1)
 
     def need_reach(self) -> None:
-        """Have states hold how far ahead a deadline is, even beyond the horizon."""
+        """Have states hold how far ahead a deadline is, even if it is too distant to fire."""
         self.need("reach", 1)
 
     def need_phase(self) -> None:
@@ -351,9 +348,10 @@ class Readings:
             self.need("level", PLAIN)
 
     def need_resolution(self, duration: float) -> None:
-        """Have the model's ticks divide a duration that the program adds or compares.
+        """Have the model's time step (*tick*) divide a duration that the program adds or compares.
 
-        With `latency`, time passes in whole ticks, which could otherwise skip the deciding moment.
+        With the setting `latency`, time passes in whole ticks, which could otherwise skip the
+        moment at which the duration ends.
         """
         # Skip asyncio's own sums: they become timers, whose durations are taken into account.
         may_matter = self.precision.tick is not None and abs(duration) <= self.time.horizon
@@ -367,6 +365,6 @@ class Readings:
             self.precision.need_tick_dividing(microseconds)
 
     def inspect(self, errors: Iterable[BaseException | None]) -> None:
-        """Use plainer numbers if an error says that some C code did not accept a reading."""
+        """Raise the level if one of the `errors` says that C code has rejected a stand-in."""
         if any(error is not None and names_stand_in(error) for error in errors):
             self.need_plainer()

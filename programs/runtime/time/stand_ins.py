@@ -1,28 +1,28 @@
 """Objects that `time.time()` returns in place of floats, to see what a program does with the time.
 
-States are compared without the absolute time, so that a periodic program has finitely many. A state
-holds a *reading* (an `Instant`) as its distance from now. Readings older than `clock.memory` are
-*forgotten*: they all count as equal. That is sound only while the program depends on nothing more.
-So each operation gives the exact result, and tells the clock if the state does not determine that
-result. The search then restarts, with states that hold more. To *reveal* a reading is to return its
-plain number, so states must hold all that the number depends on.
+If states held the absolute time, a periodic program would have infinitely many. So a state holds a
+*reading* of the clock (an `Instant`) only as its distance from now. Readings older than
+`clock.memory` are *forgotten*: they all count as equal.
 
-An `Instant` is not a `float`, because C code such as `struct.pack` or `json.dumps` reads a float's
-subclass without calling any method. On any other object, C code must call a method or reject the
-object, which `detection.py` notices. Once states hold the absolute time, readings are subclasses of
-`float` and `int` (`Followed`).
+Each operation still gives the exact result. If that result depends on more than the state holds,
+the search restarts with more detailed states. To *reveal* a reading is to give the program its
+plain number, which needs such detail.
 
-Real clocks never stand still, so `now - sent > 5` is true after `sleep(5)`. Adding a tiny delay
-would make every round of a loop a new state. So the delay only breaks ties: of two equal numbers,
-the one from the later reading is the greater.
+An `Instant` is not a `float`, because C code such as `json.dumps` reads a float's subclass
+unnoticed. With any other object, C code must call a method or reject it, which `detection.py`
+notices. Once states hold the absolute time, readings are subclasses of `float` and `int`
+(`Followed`).
 
-* The model's clock stands still between timers, but a message may really arrive at any moment. A
-  number is *inexact* if that would change it, and its `Slack` says how. `clock.uses` warns if the
-  program relies on an inexact number.
-* `clock.time.now` is in nanoseconds, and starts at `EPOCH`. A clock's *origin* is what it shows
-  then: `EPOCH` for the wall clock, and `UPTIME` for the monotonic clock. Every reading lies between
-  half of its origin and `LATEST`.
-* `caller()` is the frame that uses a reading. Uses by the `CHECKER`'s own modules do not count.
+The simulated clock stands still between timers, unlike a real one. That has two effects:
+
+* Really, `now - sent > 5` is true after `sleep(5)`. Adding a tiny delay would make every round of a
+  loop a new state. So the later reading merely wins a tie.
+* A real message may arrive at any moment. A number is *inexact* if that would change it, and its
+  `Slack` says how. `clock.uses` warns if the program relies on such a number.
+
+`clock.time.now` is in nanoseconds, and starts at `EPOCH`. A clock's *origin* is what it shows then.
+Every reading lies between half of its origin and `LATEST`. Uses of a reading by the `CHECKER`'s own
+modules do not count.
 """
 
 from __future__ import annotations
@@ -149,11 +149,11 @@ class Moment:
 
 
 def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int) -> Slack:
-    """Return the slack of `difference`, the time from the call `other` to the call `one`.
+    """Return how `difference`, the time between the clock calls `other` and `one`, may really vary.
 
-    The real difference is slightly greater if `one` is the later call. It is otherwise exact if
-    both calls have the same era, which means that only timers lie between them. If not, more time
-    may really have passed, and `start` is the difference without the time between the calls.
+    The real difference is slightly greater if `one` is the later call. If only timers lie between
+    the calls (they have the same `era`), it is otherwise exact. If not, more time may really have
+    passed, and `start` is the difference without the time between the calls.
     """
     if one.is_wall and other.is_wall and one is not other:
         clock.uses.assume_wall_clock()  # the verdict assumes that this clock is never set back
@@ -164,7 +164,7 @@ def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int)
 
 
 def note_use_of_class() -> None:
-    """Ask for plainer numbers if a program inspects a stand-in's class, which is not `float`."""
+    """Switch to more realistic readings if a program inspects a stand-in's class (not `float`)."""
     # `CURRENT` has the running step, if any. Frame 2 is the caller of the special method.
     program = getattr(CURRENT.value, "node", None)
     loop = getattr(program, "_loop", None) if is_program_class(type(program)) else None
@@ -175,7 +175,7 @@ def note_use_of_class() -> None:
 class StandIn(type):
     """The metaclass of readings, which reports code that inspects a reading's class.
 
-    A program may get the class unnoticed, as from `map(type, ...)`.
+    Getting the class, as by `map(type, ...)`, may go unnoticed, so its uses are watched.
     """
 
     @override
@@ -217,7 +217,9 @@ class ClockReading(metaclass=StandIn):
         raise NotImplementedError
 
     def shown(self) -> Any:
-        """Return the plain number. That reveals it, unless the caller is the checker's own code."""
+        """Return the plain number. States must then determine it, unless the checker itself
+        asks.
+        """
         return self.number() if module_of(caller()).startswith(CHECKER) else self.revealed()
 
     @property  # type: ignore[misc]
@@ -353,8 +355,8 @@ class Instant(ClockReading):
             clock.found.add(self.moment)
         if bound is None and self.moment.rank:
             text += f" (reading {self.moment.rank})"
-        # Include the fraction of the second: a property's result is cached by the attributes that
-        # it reads, and those omit the clock.
+        # Include the fraction of the second, if states hold it. A property's result may depend on
+        # it, but is cached only by the attributes that the property reads.
         return (text,) if clock.phase() is None else (text, clock.phase())
 
     def known_bound(self, is_fresh: bool) -> int | None:
@@ -369,10 +371,10 @@ class Instant(ClockReading):
         return None if is_fresh or self.value >= oldest else oldest
 
     def used(self) -> int | None:
-        """Return `known_bound` for use in a computation.
+        """Return the upper bound that states hold for this time, or None if they hold it exactly.
 
-        If the instant is beyond `clock.reach` and from an earlier step, have states hold its
-        distance.
+        States omit the distance to a time beyond `clock.reach`. So if such an instant is from an
+        earlier step, ask them to hold its distance.
         """
         is_fresh = self.step == self.clock.time.step
         if self.is_distant and not is_fresh:
@@ -466,7 +468,7 @@ class Instant(ClockReading):
         if not abs(amount) * self.unit < LATEST**2:  # infinity, or a number that absorbs any time
             return self.number() + amount
         offset = nanoseconds(amount, self.unit)
-        if offset < 0:  # else repeated subtractions could take a forgotten time out of range
+        if offset < 0:  # repeated subtractions could push a forgotten time out of range
             self.exact()
         bound = self.used()
         distance = (self.value if bound is None else bound) + offset - self.clock.time.now
@@ -530,7 +532,10 @@ class CommonInstant(Instant):
         return cls(value.clock, value.moment, value.value, value.unit)
 
     def operands(self, other: Any) -> tuple[Instant, Any]:
-        """Return `self` as an ordinary `Instant` on the clock of `other`, if any, and `other`."""
+        """Return the pair (`self`, `other`), with each `CommonInstant` made an ordinary `Instant`.
+
+        If `other` is an `Instant`, `self` is converted to its clock.
+        """
         if type(other) is CommonInstant:
             return self.operands(None)[0], other.operands(None)[0]
         clock = other.clock if type(other) is Instant else self.clock
@@ -667,7 +672,7 @@ class Followed(metaclass=StandIn):
         return value + self._slack.lean * (1 if type(value) is int else 1e-9)
 
     def _converted(self) -> Any:
-        """Return the plain number, whose uses cannot be seen. Report that if it is inexact."""
+        """Return the plain number. If it is inexact, tell `clock.uses` that tracking ends here."""
         if self._is_inexact():
             self._clock.uses.converted(caller(), bare(self))
         return self._number()
@@ -877,7 +882,7 @@ def duration(clock: Source, value: float, slack: Slack) -> Any:
     result._clock = clock
     result._slack = slack
     if slack.direction:
-        # C code formats a float unnoticed, so guess the two usual spellings.
+        # C code formats a float unnoticed, so search sent data for its two usual spellings.
         for shown in (value, round(value, 3)):
             clock.uses.look_for_duration(repr(shown))
     return result
@@ -915,8 +920,8 @@ class Stamp(Followed):
         # If the two are years apart, as with `last = 0`, no delay could matter.
         if not abs(difference) * self._unit < UPTIME / 2:
             return difference, EXACT
-        # `other` must be a time too, from a message or a file. For the wall clock, `_number` has
-        # the verdict assume that the clock is never set back.
+        # `other` is close, so it is a time too, from a message or a file. `_number` is called for
+        # its side effect: the verdict then assumes that the wall clock is never set back.
         self._number()
         return difference, UNKNOWN if self._is_inexact() else EXACT
 

@@ -65,7 +65,8 @@ def caller() -> FrameType:
 def place_of(frame: FrameType) -> str:
     """Return the innermost file and line outside the checker and general libraries."""
     outer: FrameType | None = frame
-    # Beyond the callback that the loop is running, the stack is that of the checker's caller.
+    # Stop at the callback that the loop is running: outer frames belong to whoever started the
+    # check.
     while outer is not None and (code := outer.f_code).co_qualname != "Handle._run":
         # The `__init__` of a dataclass has no file.
         if not is_general(module_of(outer)) and code.co_filename != "<string>":
@@ -117,7 +118,7 @@ def warn_of_dates(precision: Precision) -> None:
 
 
 def update_warning(precision: Precision) -> None:
-    """Have the verdict warn of the first use that still needs a tick, if there is any."""
+    """Make the verdict's warning name the first recorded use of a reading, or drop it if none."""
     use = next(iter(precision.readings.values()), None)
     if use is None:
         del precision.warnings["reading"]
@@ -197,9 +198,9 @@ class Uses:
         return True
 
     def look_for_stamp(self, seconds: float, frame: FrameType) -> None:
-        """Add to `stamps` the forms that an inexact time could have in a message.
+        """Add to `stamps` the byte strings by which to recognize an inexact time in a message.
 
-        The forms are decimal digits, H:M:S and a packed double.
+        They are its decimal digits, its H:M:S text, and the leading bytes of its packed double.
         """
         if self.has_tick or is_header(frame):
             return

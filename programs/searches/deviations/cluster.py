@@ -70,7 +70,8 @@ FIRST_ROUND = 32  # jobs for each Spark task slot; enough to be worth loading th
 LARGEST_ROUND = 4_096  # jobs in all, whose outcomes the main process must hold at once
 GROWTH = 2
 SECONDS_BETWEEN_NOTES = 60
-# The most already explored states (marks) to send with each task. The earliest are met most often.
+# The limit on explored states (*marks*) sent with each task. The earliest are sent, since
+# executions meet them most often.
 MAX_MARKS_SENT = 5_000
 SECONDS_PER_JOB = 1.0  # errs on the long side, so that the first tasks leave no slot idle
 JOB_SECONDS = MAX_TASK_SECONDS / 2  # a job then leaves its remaining plans to later jobs
@@ -169,8 +170,8 @@ class Template:
             if outcome is not None:
                 has_news |= not outcome.news <= self.jobs.known
                 push(stack, outcome.branches, level)
-        # Discard a worker that has learned new facts. The next job may come earlier in the search
-        # order, where those facts are still unknown.
+        # Discard a worker that has learned new facts, since the next job must not inherit them.
+        # That job may come earlier in the search order, where they are still unknown.
         if has_news:
             self.worker.process.close()
         return Subtree(self.facts, outcomes).to_text()
@@ -224,8 +225,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
         if plan in self.errors:
             self.has_failed = True
             raise WorkerDied(self.errors[plan])
-        # A stored outcome's `news` has all the facts that its worker knew, since a resumed main
-        # process may know less than the original did. Use the outcome only if no fact is new here.
+        # Reject an outcome with a fact that this process lacks, so that the plan is run here.
+        # `news` lists all that the worker knew, since a resumed process may know less than before.
         if outcome is None or not outcome.news <= self.known_to(runner):
             self.declined += 1
             return None
@@ -238,7 +239,7 @@ class SweepWorkers(PlanWorkers, SweptSearch):
     def run_round(
         self, runner: PlanRunner, search: DeviationSearch, heed: Callable[[], None]
     ) -> None:
-        """Get the outcomes of the next plan, and of those that are expected to follow it."""
+        """Run one batch of Spark jobs, for the next plan and the plans expected to follow it."""
         builder = runner.live.builder
         execute = PlanJobs(
             load=self.load,
@@ -272,8 +273,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
                 log_note(f"{level_name(search)} has run {activity}", is_only_progress=True)
             heed()
 
-        # Check for changed globals now, and take a new baseline afterwards. Spark's client changes
-        # globals of the standard library, and no program should be blamed for that.
+        # Check now whether a program has changed a global, and take a new baseline after the round.
+        # Otherwise a program would be blamed for the globals that Spark's client changes.
         builder.verify()
         try:
             answers = answers_to(self.store, jobs, execute, on_progress)

@@ -63,8 +63,8 @@ from .scrutiny import COMPARED, SearchCoverage
 from .workers import PlanWorkers, knowledge
 
 ENGINE = "deviations"  # as results and traces name it
-# Extra steps for the search that `with_crash_trace` repeats, since `Driver.steps` does not count
-# repeated executions.
+# The steps added to the budget when `with_crash_trace` repeats the search. `Driver.steps` alone
+# would be too few, since it omits executions that ran twice.
 SPARE_STEPS = 50_000
 UNRELIABLE = "the programs do not run on live objects as they do under the guards"
 ENDINGS = {
@@ -388,8 +388,8 @@ class Driver:
     def confirm_leads(self, runner: PlanRunner) -> None:
         for leads in runner.confirmer.unexamined():
             runner.confirmer.examine(leads)
-            # Ignore these failures when the plan is run again. Exempt those found on an earlier
-            # build of the model: they may have been dropped, and deserve another try.
+            # Ignore these failures when the plan is rerun, so that it gets past them. Failures from
+            # an earlier build of the model are not ignored: they may have been dropped unconfirmed.
             layout = runner.ledger.model.layout
             self.search.ignored |= {lead.name for lead in leads if lead.layout is layout}
 
@@ -425,9 +425,10 @@ class Driver:
     def added_to(self, result: Result) -> Result:
         """Return another search's `result`, merged with this driver's findings.
 
-        A counterexample from this driver overrides a `holds`, since the bug may need clocks that
-        advance together. It also replaces a shorter counterexample, which is seldom as realistic.
-        But exceptions raised at different places are both kept, since they may be two bugs.
+        This driver's counterexample overrides a `holds`, since the other search may miss a bug that
+        needs clocks to advance together. It replaces even a shorter counterexample, which is seldom
+        as realistic. But exceptions raised at different places are both kept, since they may be two
+        bugs.
         """
         properties = dict(result.properties)
         for name, prop in self.found.items():
@@ -457,7 +458,7 @@ def place(prop: PropertyResult) -> str | None:
 
 
 def found_verdicts(ledger: RunLedger, ending: Ending) -> dict[str, Verdict]:
-    """Return the strongest evidence for each property that has any."""
+    """Return a verdict for each property with a finding, based on its strongest finding."""
     return {
         **ledger.suspicions,
         **{name: Unknown(why) for name, why in ledger.disagreements.items()},

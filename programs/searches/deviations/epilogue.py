@@ -91,7 +91,7 @@ class Epilogue:
 
     @property
     def has_crashed(self) -> bool:
-        """Whether a jump has led to an exception that is only logged."""
+        """Whether a program has logged an exception after a clock jump."""
         return bool(self.greatest_jump) and self.precision.logged.keys() != self.logged
 
     @property
@@ -163,17 +163,21 @@ class Epilogue:
         return stop, self.longest
 
     def shorter_jump(self) -> float:
-        """Return the longest jump for the next try."""
+        """Return the reduced limit on jumps with which to retry after a failure."""
         if self.gentle < self.greatest_jump:
             return self.gentle
         return self.greatest_jump // SHORTENING
 
     def is_too_far(self, time: int, longest: float) -> bool:
-        """Return whether `time` is over MOST_STEPS away, at two steps for each jump or wait."""
+        """Return whether reaching `time` takes over MOST_STEPS steps, at two for each jump or
+        wait.
+        """
         return 2 * (time - self.began) > MOST_STEPS * max(longest, self.fastest)
 
     def gentle_jump(self) -> float:
-        """Return a jump length too short to fire any timeout that the loops keep renewing."""
+        """Return a jump length so short that no timeout fires which a heartbeat would have
+        renewed.
+        """
         routine = self.execution.routine
         seen = filter(routine.has_seen, self.schedule.timers)
         renewed = (timer for timer in seen if not routine.fired[timer.site])
@@ -216,7 +220,7 @@ class Epilogue:
         self.is_over = has_mishap or not has_moved or self.has_crashed
 
     def conclude(self) -> None:
-        """Record the epilogue's failure in the execution, or else remove the epilogue's steps."""
+        """Mark the execution as failed if the epilogue has failed, or else drop the added steps."""
         run = self.run
         if not self.has_failed:
             del run.taken[self.calm_length :]

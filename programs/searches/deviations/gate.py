@@ -87,7 +87,7 @@ class Gate:
         return driver.search.completed_level == driver.limit and not is_disturbed
 
     def goes_on(self) -> bool:
-        # Log the advice on library timers early, before the user has waited for the higher levels.
+        # Log the advice to silence a library's busy timer now, before the slow higher levels run.
         if self.driver.housekeeping and not self.has_advised:
             self.has_advised = True
             log_note("\n".join(self.driver.housekeeping))
@@ -115,7 +115,8 @@ class Gate:
             levels=driver.levels(),
             notes=(*longer_delays(driver.limit), *driver.housekeeping),
         )
-        # An `Exploration` gives a `holds` the same warnings as after an exhaustive search.
+        # Wrap the findings in an `Exploration`, so that a `holds` gets the same warnings as after
+        # an exhaustive search.
         exploration = Exploration(
             NO_COUNTS,
             verdicts,

@@ -1,12 +1,12 @@
 """Fast-forward an execution to a distant timer, so that delays and faults can be tried there.
 
-A *plan* describes one execution. A plan's *appointment* is a distant time at which something
+A *plan* describes one execution. It may have an *appointment*: a distant time at which something
 changes, such as a token's expiry. The clock *jumps* ahead to get there.
 
-A jump can break a correct program, whose heartbeats then seem to be missing. So if the execution
-that only goes to the appointment fails, it is repeated with shorter jumps, and at last with none.
-Plans that add a delay or fault keep the jump length that worked. If such a plan fails, it is
-repeated without jumps at once.
+A jump can break a correct program, whose heartbeats then seem to be missing. So the appointment is
+first visited with no further delay or fault. If that fails, it is repeated with shorter jumps, and
+at last with none. Later plans add a delay or fault, and keep the jump length that worked. If such a
+plan fails, it is repeated without jumps at once.
 
 A failure that can be neither confirmed nor refuted gets a warning. An appointment that is merely
 too far away is listed among the verdict's assumptions.

@@ -37,8 +37,8 @@ class DeviationSearch:
         self.bounds: set[str] = set()  # the model's bounds that have cut an execution off
         self.tried: set[tuple[int, int]] = set()
         self.doubts: dict[str, str] = {}  # why a property cannot pass, by its name
-        # A plan that fails is run again, to go on beyond the failures in `ignored`. `counted` is
-        # its earlier outcome, kept so that the plan is counted only once.
+        # A plan that fails is run again, with the failed properties in `ignored`, to see what
+        # follows. `counted` keeps its first outcome, so that the plan is counted only once.
         self.counted: PlanOutcome | None = None
         self.ignored: set[str] = set()
         self.repetitions = Repetitions(limit)
@@ -58,7 +58,7 @@ class DeviationSearch:
         return [(first / MICROSECONDS, last / MICROSECONDS) for first, last in merged]
 
     def count(self, outcome: PlanOutcome) -> bool:
-        """Count the execution of the next plan. Return False if it adds nothing to the counts."""
+        """Count an execution of the top plan. Return False if it adds nothing to the counts."""
         if outcome.plan.level < self.level:
             return False
         if outcome.end is End.IMPOSSIBLE:

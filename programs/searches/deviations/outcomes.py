@@ -72,8 +72,8 @@ def undecided_reasons(execution: Execution, properties: list[str]) -> dict[str, 
         doubts = dict.fromkeys(properties, DOUBTS[execution.end])
     elif (timer := execution.starved) is not None:
         doubts = dict.fromkeys(properties, STARVED.format(node=timer.node, site=timer.site[0]))
-    # A model's bound may cut off a run with deviations. But if it cuts off the run without any, the
-    # liveness properties that are still unmet there cannot pass.
+    # It is acceptable that a model's bound cuts off a run with deviations. But if it cuts off the
+    # run without any, the liveness properties that are still unmet there cannot pass.
     elif execution.end is End.CUT_OFF and not execution.plan.moves:
         unmet = execution.goals.unmet_since(len(execution.run.taken))
         doubts |= {prop.name: UNJUDGED for prop in unmet}

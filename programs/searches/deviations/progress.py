@@ -1,12 +1,11 @@
 """Report the progress of the search by deviations (delays and faults), with an estimated total.
 
-*Level* K is all executions with K deviations, and its size is unknown until it ends. It begins with
-the executions that lower levels have proposed. These propose more, such as other lengths of their
-delay, which often doubles the level. The estimate assumes that each waiting execution will propose
-as many as the finished ones did on average.
+*Level* K is all executions with K deviations. Its size is unknown until it ends, since an execution
+can add more to the level, such as other lengths of its delay. That often doubles the level. The
+estimate assumes that each waiting execution will add as many as the finished ones did on average.
 
-The new executions propose yet more, but the estimate ignores that. Summing the whole series
-overshoots: halfway through a level of 157 executions, it gave 260, where this estimate gives 137.
+The added executions add yet more, but counting those too overshoots. Halfway through a level of 157
+executions, that gave 260, where this estimate gives 137.
 """
 
 from __future__ import annotations

@@ -3,18 +3,18 @@
 A *plan* lists the deviations of one execution, and its *level* is their number. Two kinds of plan
 are skipped, at the highest level only.
 
-The first is a longer delay or outage. A client that keeps reconnecting is in the same state after
-each attempt, so a longer outage shows nothing new. The state from which a plan prolongs a delay is
-its `Fork`. The plan is skipped if another has gone on from an equal fork, with at least as much of
-the delay left. A loop that counts its attempts never repeats a state, so all of its plans are run.
+The first makes a delay or outage longer. If a reconnecting client is in the same state after each
+attempt, a longer outage shows nothing new. A plan's `Fork` is the state from which it prolongs the
+delay. The plan is skipped if an earlier plan had an equal fork, with at least as much of the delay
+left.
 
 The second is an *echo*: the same deviation in a later round of a polling loop
-(`live/planned/cycles.py`). Echoes are put aside until the first round's executions show how soon
-they become periodic. A delay in the first round is not prolonged once its state recurs, since an
-echo covers that case.
+(`live/planned/cycles.py`). Echoes wait until the first round's plans have run, and are skipped if
+those executions become periodic soon enough. A delay in the first round is not prolonged once its
+state recurs, since an echo covers that case.
 
-States at two different times are equivalent only if no program reads its clock. If a program does
-so after a deviation, all plans that were skipped on that ground are run after all.
+Both rules may equate states at different times. That is wrong if a program reads its clock after a
+deviation, so the plans skipped on that ground are then run after all.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class Repetitions:
         self.limit = limit
         self.is_time_used = False
         self.least_elapsed: dict[Hashable, int] = {}  # the least `Fork.elapsed` seen, by fork
-        # Of first-round plans.
+        # For plans in a loop's first round, the times at which each fork has been seen.
         self.fork_times: defaultdict[Hashable, list[int]] = defaultdict(list)
         self.steady_since: dict[int, float] = {}  # when executions become periodic, by echo family
         self.echoes: list[Plan] = []
@@ -103,5 +103,5 @@ class Repetitions:
 
 
 def future_of(plan: Plan, fork: Fork) -> Hashable:
-    """Return a key for all that determines a plan's execution after `fork`, besides the state."""
+    """Return a key that is equal for plans which behave alike from equal states at `fork`."""
     return fork.held, plan.length - fork.elapsed, plan.cost, plan.habits

@@ -104,7 +104,7 @@ class PlanRunner:
         )
 
         def attempt(go_on: Callable[[Execution], None]) -> Execution:
-            """Run the plan, and rerun it until its `habits` (e.g. endless timers) stop changing."""
+            """Run the plan, and rerun it while it learns new `habits`, such as endless timers."""
             nonlocal plan
             while True:
                 execution = live.guarded(run, begin, plan, go_on)
@@ -127,7 +127,8 @@ class PlanRunner:
     def add_marks(self, outcome: PlanOutcome) -> PlanOutcome:
         """Add the states that an execution has visited to `known`, and return its outcome.
 
-        If one of the states was known already, the outcome is adjusted as if it had stopped there.
+        If it reached a state that was known already, the outcome is adjusted as if it had stopped
+        there.
         """
         join = outcome.marks and self.known.add(outcome.marks)
         if not join:
@@ -154,7 +155,7 @@ def failing(execution: Execution) -> list[str]:
 def lead_of(execution: Execution, name: str, ledger: RunLedger) -> Lead:
     """Return a `Lead`, a failure that awaits confirmation, for the property `name`.
 
-    The lead is not marked for shrinking, since dropping steps would add deviations.
+    The lead is not to be shrunk: leaving out a step would itself be a deviation.
     """
     run = execution.run
     calm = execution.goals.suspected.get(name)

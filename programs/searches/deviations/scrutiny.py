@@ -41,7 +41,7 @@ WRITES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", 
 
 @dataclass
 class SearchCoverage:
-    """What the executions have put to the test, through all builds of the model."""
+    """A record of what the executions have exercised, kept across rebuilds of the model."""
 
     has_states: bool = False
     triggered: set[str] = field(default_factory=set)  # each `leads_to` whose premise has held
@@ -85,7 +85,7 @@ def scrutinized_model(
     guards = executor.objects.classes.guards
     assert isinstance(guards, OwningGuards)
     guards.live_watch.sees_all_code = True
-    # Share these records with the compiler, since the warnings are derived from its copies.
+    # Share these records with the model's compiler, from which the warnings are derived.
     compiler = builder.compiler
     assert compiler is not None
     coverage.events |= compiler.events_seen
@@ -111,10 +111,11 @@ class Scrutiny:
         return self.executor.trusts_properties and self.coverage.properties_write
 
     def examine(self, run: LiveRun, is_sampled: bool) -> None:
-        """Add an execution to the coverage, and test that it is repeatable.
+        """Record what an execution has covered, and perhaps test that a replay gives the same
+        states.
 
-        That test is made if `is_sampled` or `compares_all`, and raises NeedsGraph if it fails.
-        Raises ModelError if a guard objects.
+        The replay is made if `is_sampled` or `compares_all`. Raises NeedsGraph if the states
+        differ, and ModelError if a guard objects.
         """
         coverage = self.coverage
         steps = (self.executor.model.steps[index] for index, _ in run.taken)
@@ -136,7 +137,8 @@ class Scrutiny:
     def is_repeatable(self, run: LiveRun) -> bool:
         """Return whether replaying the run's inputs always gives the same node states.
 
-        A difference that only the properties cause is allowed, and sets `properties_write`.
+        If the states differ only because a property has mutated a node, return True and set
+        `properties_write`.
         """
         try:
             again = LiveRun.replay(

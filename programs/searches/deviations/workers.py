@@ -37,7 +37,8 @@ from .levels import DeviationSearch, push
 from .outcomes import PlanOutcome, outcome_of
 from .runner import PlanRunner, failing
 
-# `forecast`, the list of the next plans, is used once for every 16 plans walked to make it.
+# Listing the next plans (`forecast`) takes a walk over earlier plans. To spread that cost, the list
+# is reused once for every 16 plans walked.
 WALKED_PER_USE = 16
 
 
@@ -145,7 +146,7 @@ class Speculator:
 
 
 class PlanWorkers(ABC):
-    """Processes that run ahead of a search."""
+    """Worker processes that run plans before the search asks for their outcomes."""
 
     @abstractmethod
     def outcome(
@@ -196,7 +197,8 @@ class ForkedWorker:
     def answer(self, request: tuple[Plan, int, list[Entry]]) -> PlanOutcome | None:
         if self.speculator is None:
             gc.freeze()  # or else the first collection copies the whole heap
-            # The standard library reseeds `random` and renews its locks after a fork.
+            # A fork reseeds `random` and renews some locks. Take a new baseline of the globals, so
+            # that no program is blamed for that.
             self.runner.live.executor.objects.classes.guards.rebase()
             self.speculator = Speculator(self.runner)
         plan, level, entries = request
@@ -229,8 +231,9 @@ class ForkedWorkers(PlanWorkers):
         if version != self.version:
             self.close()
             self.version = version
-        # The main process has rerun the previous plan by now. If it still lacks that plan's `news`,
-        # replace the workers: all their outcomes would report those facts, and be rejected.
+        # The previous outcome had new facts (`news`), so the main process has rerun its plan. If
+        # that did not add the facts here, replace the workers. Otherwise all their outcomes would
+        # report those facts, and be rejected.
         if self.news and not self.news <= knowledge(runner):
             for worker in (*self.idle, *self.running.values()):
                 worker.is_stale = True
@@ -267,9 +270,9 @@ class ForkedWorkers(PlanWorkers):
     def renew_forecast(self, search: DeviationSearch) -> None:
         """Refill `forecast` with the next plans that no worker has been given.
 
-        That takes a walk over the running plans and the unused `outcomes`, thousands after a slow
-        execution. So the longer the walk, the longer its result is used. An outdated forecast costs
-        only time.
+        Finding them walks over the running plans and the unused `outcomes`, of which there may be
+        thousands. So after a longer walk, the next refill is put off for longer. An outdated
+        forecast costs only time.
         """
         self.uses_left = (len(self.outcomes) + len(self.running)) // WALKED_PER_USE
         plans = filter(self.is_unclaimed, open_plans(self.outcomes, search.stack, search.level))

@@ -42,7 +42,7 @@ def with_differences(text: str, peers: Sequence[str]) -> str | None:
     index = bisect_left(peers, text)
     neighbours = [peer for peer in peers[max(0, index - 2) : index + 3] if peer != text]
     found = sorted((differences(text, peer) for peer in neighbours), key=len)
-    # If there are too many, those from the most similar peer are kept.
+    # If there are too many differences, keep those from the most similar peer.
     spans = [*dict.fromkeys(span for spans in found for span in spans)][:MAX_DIFFERENCES]
     if not spans:
         return None
@@ -75,7 +75,7 @@ def labelled(tokens: Sequence[str], start: int, changes: Sequence[Span]) -> Iter
     """Yield the character range of each changed range of tokens, with the word before it."""
     offsets = [*accumulate(map(len, tokens), initial=start)]
     for first, last in changes:
-        # Far enough back to find `key` in `key": "`.
+        # Look five tokens back, enough to find `key` in `key": "`.
         before = range(first - 1, max(first - 6, -1), -1)
         label = next((i for i in before if tokens[i][0].isalnum()), first)
         yield offsets[label], min(offsets[last], offsets[first] + MAX_WORD)

@@ -88,8 +88,8 @@ class Transcript:
     def messages(self) -> list[TrackedMessage]:
         trace = self.trace
         messages = track_messages(trace.model, trace.vectors[0], trace.steps, lambda _: False)
-        # A write on an ended connection enters no queue, so it has no connection name yet. Add
-        # that.
+        # Look up the connection's name for a write on an ended connection. Such a write enters no
+        # queue, so it has no name yet.
         names = (name for step in trace.steps for name in discarding_connections(step))
         for message in messages:
             if message.sent_at and message.unsent and message.unsent.cause == DISCARDED:
@@ -120,7 +120,7 @@ class Transcript:
         return [pair for direction in self.directions for pair in direction.places()]
 
     def find(self, data: bytes, number: int) -> Iterator[tuple[TrackedMessage, Place]]:
-        """Yield (first write, place) wherever `data` is in flight during step `number`."""
+        """Yield each `Place` where `data` is in flight in step `number`, after its first write."""
         for write, (direction, start, _) in self.places:
             if data and write.sent_at <= number <= (write.ended_at or number):
                 stream = direction.stream
@@ -132,7 +132,9 @@ class Transcript:
 
     @cached_property
     def values(self) -> dict[tuple[str, ...], list[str]]:
-        """The distinct texts in each part of each kind of unit, sorted."""
+        """The distinct texts of the units, sorted, by unit kind and part (subject, content or
+        field).
+        """
         values: dict[tuple[str, ...], set[str]] = defaultdict(set)
         for unit in (unit for direction in self.directions for unit in direction.units):
             values[unit.kind, "subject"].add(unit.subject)

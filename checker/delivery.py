@@ -1,12 +1,12 @@
-"""Draw the random runs that measure how many events a protocol delivers when messages get lost.
+"""Generate random runs that measure how many events a publish/subscribe protocol delivers.
 
-The protocols are for publish/subscribe. The *script* of a run is its tree of brokers, its moves
-(such as a client changing its broker) and its publications. The seed alone decides the script and
-which messages are lost, so different protocols can be compared. Each step of the script waits until
-the network is quiescent, and no violated property ends a run.
+The *script* of a run is its tree of brokers, its moves (such as a client changing its broker) and
+its publications. The seed alone decides the script and which messages are lost, so different
+protocols can be compared. Each step of the script waits until the network is quiescent (has nothing
+left to do). A violated property does not end a run.
 
-The random runs that look for bugs (hunts) would not do. They end at the first violation, time their
-moves to cause races, and differ between protocols.
+The random runs that look for bugs cannot be reused for this. They end at the first violation, time
+their moves to cause races, and differ between protocols.
 
 Two subclasses of `Script` execute the runs: one for the bundled protocols, and one for users'
 `pubsub` models. Both give the same counts for the same protocol.
@@ -25,8 +25,8 @@ from typing import ClassVar, NamedTuple
 
 KINDS = ("client-move", "migrate", "link-down")  # a "link-down" is always followed by a merge
 PUBLISHERS = ("p1", "p2")
-# At 95% loss, a message takes 400 tries on average until it is acknowledged. No run waits for more,
-# since 99.99% loss would take days. A run that gives up is marked `restless`.
+# The cap on the average tries per message that a run waits for. 400 suffices at 95% loss, whereas
+# waiting out 99.99% loss would take days. A run that gives up is marked `restless`.
 MAX_TRIES = 400
 COIN_BYTES = 6  # the bytes of hash that decide one loss; a float holds 48 bits exactly
 ScriptStep = tuple[str, str, str]  # an action, the node that takes it, and a broker or an event

@@ -1,13 +1,13 @@
-"""Search a timed network with a coarse clock, and refine it if a path found is impossible.
+"""Search a timed network with a coarse clock, and use a finer one if that gives a false result.
 
-Exact clock ticks can make a model huge. A *widened* model rounds durations outward to a coarser
-tick, and lets long timers fire at any time after `horizon` ticks (see
-`model/compiler/faults/ticks.py`). The tick and the horizon are its *scale*.
+Exact clock ticks can make a model huge. A *widened* model has a longer tick, and rounds minimum
+delays down and maximum delays up. A long timer may fire at any time after `horizon` ticks (see
+`model/compiler/faults/ticks.py`). The tick and the horizon are the model's *scale*.
 
-Widening only adds executions, so `holds` and `unreachable` are final on any scale. A counterexample
-or witness is final once its steps have been given real times. If that is impossible, the durations
-that contradict each other (the *conflict*) select the next scale. It has a shorter tick, a longer
-horizon, or no widening.
+Widening only adds executions, so the verdicts `holds` and `unreachable` are final on any scale. A
+path that is found counts only if its steps can be timed with the exact durations. Otherwise, the
+durations that contradict each other (the *conflict*) determine the next scale, which has a shorter
+tick, a longer horizon, or no widening.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ if TYPE_CHECKING:
     from roamcheck.checker.verdicts.conflict import Duration
 
 
-# A widened search may restart on a finer scale once it has this many states. A smaller search runs
-# to its end, and so decides the other properties.
+# A widened search is interrupted for a finer scale only once it has this many states. A smaller
+# search is left to finish, since it may decide other properties.
 STATES_BEFORE_REFINING = 20_000
 VALUES_BEFORE_GROWTH_TEST = 10_000  # distinct values of nodes, channels and other parts of a state
 HORIZON_FACTOR = 4
@@ -138,7 +138,7 @@ class Refinement:
         is_at_limit = options.max_states is not None and result.stats.states >= options.max_states
         # Keep the scale if there is a checkpoint, which the user may resume with a higher limit.
         if is_at_limit and not result.stats.complete and options.checkpoint is None:
-            # Widening adds executions, which may outweigh the ticks that it saves.
+            # Widening may have added more states than its longer tick saves, so try a finer scale.
             return self.scale_without_growth() or self.affordable_exact()
         return None
 
@@ -174,7 +174,7 @@ class Refinement:
         return exact_scale(system.network, system.learned)
 
     def affordable_exact(self) -> Scale | None:
-        """Return the exact scale, unless a duration is known to take very many of its ticks."""
+        """Return the scale without widening; None if a duration is known to need too many ticks."""
         exact = self.exact()
         longest = self.builder.system.learned.longest_duration
         return exact if longest <= AFFORDABLE_TICKS * exact.tick else None
@@ -249,14 +249,14 @@ def finer_scale(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
     assert scale.horizon is not None
     counted = [each for each in durations if scale.timer_ticks(each.low, each.high)[1] >= 0]
     uncounted = [each for each in durations if each not in counted]
-    # `uncounted` durations are so long that their timers have no deadline. If their minimums lie
-    # within the horizon, rounding is the likelier cause of the conflict.
+    # `uncounted` durations are too long to get a deadline on this scale. If their minimums lie
+    # within the horizon, rounding probably caused the conflict, so try a shorter tick first.
     if all(each.low // scale.tick <= scale.horizon for each in uncounted):
         minimums = [each._replace(high=each.low) for each in uncounted]
         if (finer := finer_tick(scale, [*counted, *minimums])) is not None or not uncounted:
             return finer
     if len(uncounted) == 1:
-        # The one long timer has to outlast something short, so a few more ticks may do.
+        # The only long timer must outlast short durations, so a modestly longer horizon may do.
         return replace(scale, horizon=HORIZON_FACTOR * scale.horizon)
     # Several long timers race, so the horizon must cover the shortest in full.
     shortest = min(scale.rounded(each.low, each.high)[1] for each in uncounted)
@@ -270,7 +270,7 @@ def finer_tick(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
     if divisor % scale.tick == 0:
         return None
     longest = max(each.high for each in durations)
-    # A duration far below the longest matters only through its rounding error.
+    # Keep the order only of the longer durations. Of a far shorter one, only the rounding matters.
     comparable = [each for each in durations if each.high * FEW_TICKS >= longest]
     ticks = (tick for tick in round_ticks(scale.tick // 2) if keeps_order(tick, comparable))
     tick = next(ticks, 1)

@@ -61,9 +61,9 @@ class System(ABC):
 
     file: str | None = None  # the target as the user wrote it
     selected: tuple[str, ...] = ()  # the properties requested by name; empty: all
-    # Facts about the user's code with which the first model is built; see `ModelBuilder`. Step
-    # indices and the state layout depend on them, so each result or trace keeps a system with the
-    # facts of its own search.
+    # What earlier searches found out about the user's code, such as how many outcomes a step has.
+    # The first model is built with these facts. Step indices and the state layout depend on them,
+    # so each result or trace keeps the facts of its own search.
     learned: Learned = field(default_factory=Learned, compare=False)
 
     default_max_states: ClassVar[int | None] = None
@@ -138,7 +138,7 @@ class System(ABC):
 
     @property
     def runtime(self) -> Runtime:
-        """What the nodes run on, such as the event loops of programs."""
+        """What executes the nodes' code, such as the event loops of asyncio nodes."""
         return PLAIN_RUNTIME
 
     def refuse_cut_handlers(self, feature: str) -> None:
@@ -167,9 +167,7 @@ class System(ABC):
         return 0
 
     def racing_settings(self) -> Mapping[str, object]:
-        """Return parameter values that let moves overlap, if only a default setting forbids
-        that.
-        """
+        """Return parameter values that would let moves race, if only a default forbids that."""
         return {}
 
     def stored_name(self, name: str) -> str:
@@ -221,7 +219,9 @@ class System(ABC):
         """Return a new builder, which has learned nothing yet."""
 
     def with_model(self, use: Callable[[Model], T]) -> T:
-        """Return `use(model)`, and forget what was learned. To make a trace, use `builder`."""
+        """Return `use(model)`, discarding facts learned meanwhile. A trace needs them: use
+        `builder`.
+        """
         return self.builder().with_model(use)
 
     @property
@@ -354,11 +354,13 @@ class Review(ABC):
         return iter(())
 
     def guard_bounds(self) -> list[str]:
-        """Describe the bounds that work by disabling steps, which an engine cannot see."""
+        """Describe the bounds that disable steps. A search engine cannot tell that they limited
+        it.
+        """
         return []
 
     def runtime_warnings(self) -> Iterator[CodedWarning]:
-        """Yield the warnings that arise from running the user's code, and so may still grow."""
+        """Yield the warnings found while running the user's code. Later runs may add more."""
         return iter(())
 
     def other_meanings(self) -> Iterator[OtherMeaning]:
@@ -375,7 +377,7 @@ class Review(ABC):
 
 
 class ExcludeFailure(RebuildModel):
-    """Search again without the steps that raise at the same place as `error`."""
+    """A request to search again, without the steps that raise at the same place as `error`."""
 
     def __init__(self, error: BaseException) -> None:
         super().__init__(error)

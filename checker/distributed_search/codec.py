@@ -116,11 +116,11 @@ class ValueCodec:
         # The adapter reads the built-in content, such as the items of a subclass of `list`.
         layout = class_layout(kind)
         adapter = layout.adapter
-        # Read only plain data: reading another object may fail, and `ValueThawer` refuses it
-        # anyway.
+        # Read the content only of a class that `is_plain_data`. Reading any other may fail, and
+        # `ValueThawer` would refuse it anyway.
         parts = adapter.read(value) if adapter.read and is_plain_data(layout) else ()
         content = [*map(self.term, parts)]
-        # The iteration order of a set differs between processes.
+        # Sort a set, since its iteration order differs between processes.
         if adapter.style == forms.SET:
             content.sort(key=form_bytes)
         stored = attributes(value) if layout.has_dict or layout.slots else {}
@@ -149,7 +149,7 @@ class ValueThawer(Thawer):
 
     def __init__(self, term: Term, codec: ValueCodec) -> None:
         self.codec = codec
-        # The base class takes a table of terms that refer to each other. A tree needs one entry.
+        # The base class takes a table of terms that refer to each other. This term refers to none.
         super().__init__((term,), codec.symbols, sets={})
 
     def values(self, terms: Iterable[Term]) -> list[Any]:
@@ -195,7 +195,7 @@ def is_plain_data(layout: ClassLayout) -> bool:
 
 
 class PortableFingerprints(Fingerprints):
-    """Derives a value's hash (Zobrist) keys from its bytes, so that all processes agree on them.
+    """Derives a value's keys for Zobrist hashing from its bytes, so that all processes agree.
 
     In the base class, the keys of two lambdas, or of two classes with the same name, depend on the
     order in which a process meets them.

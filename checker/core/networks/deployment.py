@@ -47,7 +47,7 @@ class NetworkDeployment(Deployment):
             )
 
         def configure(layout: NodeLayout) -> dict[str, NodeConfig]:
-            """Give all nodes but the monitors one configuration, with the initial states."""
+            """Map each node, except monitors, to one shared config with the initial states."""
             assert isinstance(layout, NetworkCompiler)
             states = [
                 dict(zip(layout.names, state, strict=True)) for state in layout.initial_states()
@@ -55,7 +55,7 @@ class NetworkDeployment(Deployment):
             config = NodeConfig(layout, states, log_codec(layout), format_error=format_error)
             return {node: config for node in layout.nodes if node not in layout.monitors}
 
-        # Without blueprints, all nodes are immutable values and none is a mutable object.
+        # A blueprint describes a mutable node. Without any, all nodes are immutable values.
         if not network.blueprints():
             # The model is built only so that its mistakes are reported as by `check`.
             dialling = Learned(has_dialling=True)
@@ -81,7 +81,8 @@ class NetworkDeployment(Deployment):
         losses = system.network.losses
         if not isinstance(losses, Mapping):
             return system.assuming(losses=count) if count > losses else system
-        # A run counts only its total losses, so allow that many on each link that may lose any.
+        # A run reports only its total losses, so each link with a nonzero budget must allow
+        # `count`.
         raised = {key: limit and max(limit, count) for key, limit in losses.items()}
         return system if raised == losses else system.assuming(losses=raised)
 

@@ -1,8 +1,8 @@
 """Warn when a property may hold only because the check left something out.
 
-Examples are a property that was applied to only some nodes, a timer that never fired early, and a
-stub (a replacement for a library function) that was never called. `holding` names the properties
-that hold.
+For example, the property was applied to only some nodes, a timer never fired early, or a stub (a
+replacement for a library function) was never called. The parameter `holding` has the names of the
+properties that hold.
 """
 
 from __future__ import annotations
@@ -103,10 +103,10 @@ def deferred_timer_warning(node: str, peer: str) -> CodedWarning:
 
 
 def reconnect_warning(net: Network) -> CodedWarning:
-    """Return the warning that the search let no link reconnect before both ends saw it go down.
+    """Return the warning that links reconnected only after both ends had noticed the disconnect.
 
-    It suggests transport="tcp", which explores such reconnects, only if the network's other options
-    allow that.
+    The warning suggests transport="tcp", which also explores earlier reconnects, unless the
+    network's other options rule tcp out.
     """
     gap = "overlapping reconnects were not explored"
     acceptance = 'an explicit transport="link" accepts that there are none, as on a radio'
@@ -123,7 +123,9 @@ def reconnect_warning(net: Network) -> CodedWarning:
 def idle_histories(
     model: Model, compiler: NetworkCompiler, holding: set[str]
 ) -> Iterator[CodedWarning]:
-    """Yield a warning for each property that holds for a `History` in which no call returns."""
+    """Warn of each property that holds on a `History` (of client calls) in which no call
+    returns.
+    """
     for name, node in compiler.nodes.items():
         if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
             continue
@@ -170,7 +172,8 @@ def unseen_inputs(compiler: NetworkCompiler) -> Iterator[tuple[str, str]]:
     yield from misplaced_step_properties(compiler)
     for name, (_, funcs) in declared_properties(compiler.net):
         for func in funcs:
-            # Only a default of None is suspect. Others capture a value, as in `lambda a, b=b: ...`.
+            # A parameter with a default is given no node. Warn only if the default is None, since
+            # other defaults capture a value on purpose, as in `lambda a, b=b: ...`.
             for param in resolved_parameters(func):
                 is_ranging = any(class_of(param.annotation) in kind.__mro__ for kind in kinds)
                 is_input = is_ranging or param.name in (*compiler.nodes, "net")

@@ -89,7 +89,7 @@ def idle_properties(
             if not tests_class and constant_result(compiler, funcs[0]) is not None:
                 yield blind_warning(name)
         elif kind is PropertyKind.LEADS_TO:
-            # A trigger that is always true is the way to say "eventually".
+            # Don't warn of a `leads_to` trigger that is always true: it means "eventually".
             trigger, response = funcs
             if constant_result(compiler, trigger) is False:
                 yield blind_warning(function_label(trigger))
@@ -148,7 +148,10 @@ def tripwire(trip: object, read: object) -> object:
 
 
 def may_use_unseen(code: CodeType) -> bool:
-    """Return whether code may ask for a node's type or identity. `is None` does not count."""
+    """Return whether code may test a node's type or identity, which tripwires cannot detect.
+
+    `is None` does not count.
+    """
     return not UNSEEN_USES.isdisjoint(code.co_names) or any(
         op.opname in ("MATCH_SEQUENCE", "MATCH_MAPPING")
         or (op.opname == "IS_OP" and previous.opname not in CONSTANT_LOADS)

@@ -1,8 +1,8 @@
 """Warn about a property that reads a node's initial value by mistake, instead of its current one.
 
-A property may take one node as a parameter, and read another from the dict that was passed to
-`Network`. The objects in that dict never change. Such a read is accepted if the field is constant,
-or if the property also sees that node's current state and may be comparing the two.
+The node objects that were passed to `Network` never change. A property that reads one directly,
+rather than through a parameter, thus sees the initial value. There is no warning if the field never
+changes, or if the property also sees that node's current state and may be comparing the two.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ def uncalled_methods(
 
 
 def is_method(kind: type, name: str) -> bool:
-    """Return whether the class has this method, and no attribute of a node hides it."""
+    """Return whether `name` is a method of the class, and no node's attribute shadows it."""
     return type(getattr_static(kind, name, None)) is FunctionType and not any(
         op.opname == "STORE_ATTR" and op.argval == name
         for code, _ in Mentions(kind).code

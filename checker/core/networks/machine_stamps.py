@@ -1,15 +1,15 @@
 """Warn if a timestamp from the real clock reaches nodes that run on the model's simulated clock.
 
 For example, `Inject(n, Bundle(created=time.time()))` runs before the model starts. That timestamp
-(*stamp*) is years ahead of the model's clock, so it never expires. A relay that wrongly accepts old
-bundles then passes.
+(*stamp*) is years ahead of the model's clock, so the message never expires. A node that wrongly
+accepts expired messages then passes.
 
-Such calls cannot be watched, since under pytest they often precede the check. So the source is
-analysed instead:
+Under pytest, the clock is often read before the check starts, too early to be intercepted. So the
+source is analysed instead:
 
-* `StampFlow` follows each clock reading to a *maker*, a call that was running when the network was
-  created. It follows both sides of most branches, so the network must also hold a value that looks
-  like a time.
+* `StampFlow` traces each clock value into the *makers*: the calls that were on the stack when the
+  network was created. It follows both sides of most branches and may thus err. So a warning also
+  requires that the network holds a value that looks like a time.
 * `StampReader` finds the stamps that node code gets from globals, classes, closures and defaults.
 """
 
@@ -75,8 +75,8 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
         flow.follow(maker)
     reader = StampReader(flow, scan.visited, is_harmless)
     functions, _ = parse_functions(node_code(code, kinds, guards.executed))
-    # Leave out default factories and `__post_init__`. They may stamp a message that no node ever
-    # creates, so they don't show that a node reads the clock.
+    # Read default factories and `__post_init__` separately. They may stamp a message that no node
+    # ever creates, so they must not count towards `is_read`.
     stampers = [f for f in functions if STAMPER.search(f.code.co_qualname)]
     stamps = reader.sources_read([f for f in functions if f not in stampers])
     is_read |= reader.reads_clock
@@ -139,7 +139,7 @@ class StampFlow(ImportFlow):
             tree = each.tree
             function = self.functions.get(function_key(tree, maker.namespace))
             function = function or self.define(tree, scope)
-            # The caller may have replaced any default.
+            # The caller may have passed its own arguments, so each value is the default or unknown.
             given: Keywords = {str(k): either(v, Value()) for k, v in function.parts.items()}
             changed = {name for part in ast.iter_child_nodes(tree) for name in assigned(part)}
             for name in maker.switches.keys() - changed:

@@ -20,7 +20,7 @@ Observation = tuple[str, ...]  # a kind and its details; see `Observations.merge
 
 
 class Observations:
-    """This process's observations on `model`, which is the latest one of `builder`."""
+    """What this process has observed of `model`, the latest model that `builder` has built."""
 
     def __init__(self, model: Model, builder: ModelBuilder | None) -> None:
         """Wrap `builder`. Unless it is a `NetworkBuilder`, calls are simply forwarded to it."""

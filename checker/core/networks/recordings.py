@@ -33,7 +33,7 @@ def load_network_recording(
 ) -> tuple[NetworkSystem, network_reader.NetworkRecording]:
     """Load `target` with a trace's settings, and return the system and the updated recording.
 
-    If the trace omits a setting, the first value that gives its initial state is used.
+    If the trace omits a setting, its values are tried until one gives the recorded initial state.
     """
     system = system_for_network_trace(path, recording.inputs, target, any_name)
     if recording.inputs.get("unbounded_moves"):
@@ -97,12 +97,11 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
 def with_needed_exclusions(
     system: NetworkSystem, places: tuple[str, ...], recording: Recording
 ) -> NetworkSystem:
-    """Return the system without the steps that raise at `places`, if the trace needs that.
+    """Return the system with the steps that raise at `places` pruned, if the replay needs that.
 
-    `places` are source locations. The search that wrote the trace pruned the steps that raise
-    there. A replay may have to do the same, since an exception in `start` or across a synchronous
-    link hides the step's other outcomes. The steps are pruned only if the trace then replays, and
-    differently than without pruning.
+    `places` are the source locations at which the recorded search pruned exceptions. Pruning can
+    affect a replay, since an exception in `start` or across a synchronous link hides the step's
+    other outcomes. The system is unchanged if the pruned replay fails, or prints the same trace.
     """
 
     def replayed_text(variant: NetworkSystem) -> str | None:
@@ -146,7 +145,8 @@ def is_edited(system: System, recording: network_reader.NetworkRecording) -> boo
     current = system.digest()
     if not recorded or not current:
         return False
-    # Commands that follow single executions record their traces with unbounded queues.
+    # Also accept the digest with unbounded queues, which commands that follow single executions
+    # use.
     return recorded not in (current, system.without_capacity().digest())
 
 
@@ -165,7 +165,7 @@ def read_keyed_losses(path: object, data: Mapping[str, Any]) -> dict[Any, float]
 
 
 def with_logged_losses(system: NetworkSystem, logged: float | Mapping[Any, float]) -> NetworkSystem:
-    """Return the system with a loss budget that also allows what a run's manifest records."""
+    """Return the system with its loss budget raised to cover `logged`, from a run's manifest."""
     own = system.network.losses
     if isinstance(own, Mapping) and isinstance(logged, Mapping):
         if own.keys() == logged.keys():

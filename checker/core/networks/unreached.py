@@ -102,12 +102,12 @@ class SearchGaps:
         return self.representative.get(node, node)
 
     def always_cut_off(self) -> set[CallKind]:
-        """Return the calls that were made, but never by a step that stayed inside the bounds."""
+        """Return the handler calls that occurred only in steps that exceeded a bound."""
         if (cut_offs := self.compiler.cut_offs) is None:
             return set()
 
         def merged(call: CallKind) -> CallKind:
-            # Drop a subject that names a symmetric node, since renaming would change it.
+            # Ignore the call's subject if it names a symmetric node: renaming would change it.
             subject = "" if self.symmetric_name.search(call.subject) else call.subject
             return CallKind(self.merged(call.node), call.event, subject)
 
@@ -125,7 +125,7 @@ class SearchGaps:
                 if is_handled and (shown := hooks.shown_handler(kind, call.event, call.subject)):
                     nodes_by_handler.setdefault((kind, *shown), []).append(name)
         for (kind, event, subject), nodes in nodes_by_handler.items():
-            # The calls of `start` for an initial state are not steps.
+            # The initial calls of `start` are not steps, so a cut-off `start` follows a restart.
             occasion = " after a restart" if event == "start" else subject and f" for {subject}"
             handler = f"{', '.join(f'{node}.{event}' for node in nodes)}{occasion}"
             verb, pronoun = ("was", "it") if len(nodes) == 1 else ("were", "they")
@@ -167,7 +167,9 @@ class SearchGaps:
         )
 
     def idle_budgets(self) -> Iterator[tuple[str, str]]:
-        """Yield each budget of faults that affected no message, with the reason."""
+        """Yield (name, reason) for each fault budget, such as `losses`, that affected no
+        message.
+        """
         net = self.net
         nodes = [*self.compiler.nodes]
         for budget, action in BUDGET_ACTIONS.items():

@@ -1,8 +1,8 @@
 """Warn if a `when_quiescent` property is false in an endless execution, where it is never tested.
 
-A state is *quiescent* if no protocol step can change it. Two radios that exchange beacons are never
-quiescent, but a radio without a link is. So "neighbours agree" holds in every quiescent state, even
-if no radio ever listens. That verdict is true, and its exit code stays.
+A state is *quiescent* if no protocol step can change it. Suppose that linked nodes exchange beacons
+forever. Then only states without links are quiescent, so "neighbours agree" holds in all of them,
+even if every beacon is ignored. That verdict is true but misleading. The exit code is not changed.
 
 A second search therefore looks for a fair cycle, without moves or faults, in which the property is
 false. The main search cannot do this itself, since checking cycles would disable its reductions.
@@ -36,7 +36,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .buildable import BuildableNetwork
 
-# The second search keeps every edge, so it must not grow with a check of millions of states.
+# The second search's state limit. It stores every edge, so millions of states would cost too much.
 MAX_STATES = 200_000
 # The second search's smaller state limit. It applies if no timer fires, since few such models have
 # a cycle, or if the main search is incomplete.
@@ -92,8 +92,8 @@ def surely_rests(result: Result, search: MemoizedSearch) -> bool:
     system = result.system
     stats = result.stats
     assert isinstance(system, BuildableNetwork)
-    # If the native engine took over, `search` has only some of the states. With latency, the second
-    # search may choose another time scale.
+    # Finding no cycle proves nothing unless `search` has all states, which it lacks if the native
+    # engine took over. With latency, the second search may use another tick, and so other states.
     has_all = stats.complete and not stats.reductions and len(search.states) == stats.states
     if not has_all or system.network.latency is not None or stats.interrupted or result.failure:
         return False

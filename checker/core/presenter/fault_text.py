@@ -1,4 +1,4 @@
-"""Describe, for a trace, network partitions, crashes within handlers, TCP messages and timers."""
+"""Describe a trace's network faults, TCP messages, timers, and crashes in mid-handler."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def is_one_way(step: TraceStep) -> bool:
 
 
 def message_changes(step: TraceStep) -> Iterator[SlotChange]:
-    """Yield the messages that a step sends, cuts off or holds over tcp."""
+    """Yield a line for each tcp message that a step sends, cuts off, or holds at a partition."""
     slots = LinkSlots.of(step.model)
     show = step.presenter.format_message
     held = slots.held(step.after)

@@ -4,9 +4,9 @@ Hidden steps are *folded*: replaced by a line that counts them. `rounds.py` firs
 of periodic timers. If the text is still long, this module folds other repetitions, as in a trace
 that takes 256 moves to overflow a counter.
 
-Repetitions in a random run overlap, so there is no period to look for. Instead, steps count as
-alike if they have the same *shape*: the same words, without node names and numbers. Steps of a rare
-shape are preferred, since they are often moves or races. So is the first step of each common shape.
+A random run interleaves its repetitions, so they have no period. Instead, steps are grouped by
+*shape*: their text without node names and numbers. Steps of a rare shape are shown by preference,
+since they are often moves or races. The first step of each common shape is preferred too.
 
 Only the display is affected. Files, JSON and `Trace.steps` have every step.
 """
@@ -27,7 +27,8 @@ from roamcheck.model.interface import StepKind
 # The screen rows for the steps of a folded trace. The rest of its report takes up to 50 more.
 STEP_ROWS = 42
 RARE = 3  # a shape is rare if at most this many steps have it
-# A shape is routine if this many steps' first lines have it. A few broadcasts are not enough.
+# A shape is routine if at least this many steps' first lines have it. The number is high enough
+# that a few broadcasts do not reach it.
 ROUTINE = 16
 KEPT_SIMILAR = 8  # in a very long trace, this many first and last similar steps are worded fully
 KEPT_LINES = 5  # the lines kept at each end of a shortened step
@@ -48,7 +49,7 @@ def thinned(items: Iterable[str], kept: int, gap: str) -> list[str]:
     def recurs(item: str) -> bool:
         shape = re.sub(r"\d+", "0", item)
         seen[shape] += 1
-        return seen[shape] > 2  # a change has each field twice, as old and new
+        return seen[shape] > 2  # not 1: a change lists each field twice, as old and new
 
     result: list[str] = []
     for is_list, group in groupby(items, recurs):
@@ -97,10 +98,10 @@ def routine_middles(trace: Trace) -> set[int]:
 class Folding:
     """Selects the visible steps of a long trace. Positions are indices into `merged_steps`.
 
-    `word` returns the lines of a step. `draft` has each step's lines before repetitions are folded.
-    It has no lines for a step that a later one describes, such as a tick, and only the first line
-    for `routine_middles`. A caller passes `draft` if it has already folded `rounds` or worded all
-    steps.
+    `word` formats a step as lines. `draft` holds each step's lines before repetitions are folded,
+    and is passed by a caller that has already folded timer `rounds` or formatted all steps. In
+    `draft`, a step that a later step describes, such as a tick, has no lines. A step in
+    `routine_middles` has only its first line.
     """
 
     def __init__(
@@ -174,7 +175,8 @@ class Folding:
         take([every[-1], *every[: len(every) - len(cycle)][-1:], *cycle[:1]], float("inf"))
         take((k for k in every if self.steps[k].number in needed), float("inf"))
         take(cycle, 0.7 * room)
-        # Show steps that name the event at fault: it may be dropped long before it is missed.
+        # Show steps that mention the event that the violation is about, which may be lost much
+        # earlier.
         if subject:
             name = re.compile(rf"\b{re.escape(subject)}\b")
             naming = [k for k in every if any(map(name.search, self.texts[k]))]
@@ -186,9 +188,9 @@ class Folding:
         firsts = [group[0] for group in reversed(self.alike) if len(group) > RARE]
         take(rare, 0.8 * room)
         take([*every[:-3:-1], *firsts, *rare, *reversed(every)], room)
-        # Exceed the room to list rare steps, since hiding a race is worse than a longer text.
+        # List rare steps even beyond the row limit: hiding a race is worse than a longer text.
         take(rare, 1.5 * room, has_changes=False)
-        # Also list each single hidden step, since its fold would take a line too.
+        # Show a hidden step between two shown ones, since its fold would take a line too.
         lone = [k for k in every if k - 1 in shown and k + 1 in shown]
         return dict.fromkeys(lone, False) | shown
 

@@ -96,7 +96,7 @@ def exchanges(trace: Trace, messages: Sequence[TrackedMessage]) -> Iterator[Exch
                 unanswered = [m for m in unanswered if m is not request]
                 replies.add(id(message))
                 yield Exchange(request, message)
-        # A reply awaits no answer, and neither does a request that has just had one.
+        # The arriving message becomes an open request, unless it is a reply or was just answered.
         is_answered = arrival and any(is_opposite(arrival, m) for m in sent[step.number])
         if arrival and not is_answered and id(arrival) not in replies:
             unanswered.append(arrival)

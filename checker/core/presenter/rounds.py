@@ -41,7 +41,7 @@ from roamcheck.nodes.snapshot import Snapshot
 FEW_STEPS = 10
 MAX_TRUTH_STEPS = 4  # a property may flip at each of many moves; keep only the last flips
 MAX_CHANGES = 6  # listed per node in a fold; a dict may gain a key in every round
-# These three lengths count steps with news, each of which takes about four lines.
+# The next three lengths count only steps with news. Each such step prints about four lines.
 LONG_PHASE = 40
 FIRST_STEPS = 15  # the cause is mostly here
 LAST_STEPS = 8
@@ -73,9 +73,9 @@ def round_folds(trace: Trace) -> list[Fold]:
 def long_middles(trace: Trace, news: set[int]) -> Iterator[range]:
     """Yield the middle of each long stretch without a move or fault, as a range of step numbers.
 
-    While routers count to infinity, every message may be news. To see that the network does not
-    settle, a reader needs only the beginning and the end. A safety violation may depend on any
-    step, so nothing is yielded for its trace.
+    These middles can be hidden even if every step is news, as when route metrics grow without
+    bound. The two ends suffice to show that the network does not settle. Nothing is yielded for a
+    safety violation, which may depend on any step.
     """
     if not liveness_properties(trace):
         return
@@ -105,8 +105,8 @@ def whole_truths(prop: Property, truths: Truths) -> Iterator[bool]:
     """Yield for each state whether the property holds for all nodes at once.
 
     A `leads_to` property counts as true while no response is awaited. Judging each node separately
-    would show too many steps: while routers count to infinity, each message flips the result for
-    some node.
+    would show too many steps: while route metrics grow without bound, each message flips the result
+    for some node.
     """
     pairs = [*zip(prop.predicates[::2], prop.predicates[1::2], strict=False)]
     is_open = [False] * len(pairs)
@@ -187,7 +187,7 @@ def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:
 
 
 def change_lines(step: TraceStep) -> Iterator[str]:
-    """Yield a step's changes, with one line for a broadcast and one for a timer."""
+    """Yield a step's changes, merging the lines of each broadcast and of each timer."""
     slots = step.model.layout.slots
     channels = {slots[slot].name for slot in LinkSlots.of(step.model).channels}
     redundant = [*timer_switches(step)]

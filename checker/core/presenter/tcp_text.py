@@ -123,7 +123,7 @@ def link_line(step: TraceStep) -> LinkLine | None:
         # A node changes its own links. Draw a line only if it opens or closes just one connection.
         case (("relink" | "learn"), {"node": node}):
             calls = [*connection_calls(step.events)]
-            # The dialler may have yet to learn of a connection that its peer has accepted.
+            # Prefer the node's own handler calls. If it has none yet, use the accepting peer's.
             own = [call for call in calls if call[1][0] == node] or calls
             if len(own) == 1:
                 event, end = own[0]

@@ -21,7 +21,7 @@ def timer_order_notes(trace: Trace) -> list[str]:
     states = trace.vectors
     timers = set()
     lengths = set()
-    for name in plain_nodes(layout.net):  # a program keeps its timers in order
+    for name in plain_nodes(layout.net):  # an asyncio node fires its timers in order
         slot = layout.slot[name]
         for value in {id(state[slot]): state[slot] for state in states}.values():
             with suppress(HandlerError, ModelError):  # a note must not cost the user a trace

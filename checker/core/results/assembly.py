@@ -162,7 +162,7 @@ def combine(earlier: Result, later: Result) -> Result:
         properties[f"{NO_EXCEPTION}-{len(earlier.failures) + 1}"] = later[NO_EXCEPTION]
     return replace(
         later,
-        # The earlier system excludes no steps, so the traces of exceptions replay on it.
+        # Keep the earlier system: it prunes no steps, so the traces of exceptions replay on it.
         system=earlier.system.with_learned(later.system.learned),
         properties=properties,
         disagreements=(*earlier.disagreements, *later.disagreements),
@@ -203,5 +203,5 @@ def has_claim(result: Result) -> bool:
         return False
     if any(isinstance(prop.verdict, Holds) for prop in result.properties.values()):
         return True
-    # `no_exception` is not listed while it holds, but a successful exit claims it.
+    # A passing result also claims that no handler raises, though `no_exception` is not listed.
     return result.ok and result[NO_EXCEPTION].ok

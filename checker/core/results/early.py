@@ -22,9 +22,9 @@ from roamcheck.nodes.support.records import record
 if TYPE_CHECKING:
     from roamcheck.checker.core.traces.trace import Trace
 
-# Violations are held back until either time has passed, so a quick search has only its final
-# report. CPU time is independent of the machine's load. Wall time covers a search that waits, as on
-# Spark.
+# Violations are announced only after this much CPU time or wall time, so a quick search prints only
+# its final report. CPU time is independent of the machine's load. Wall time covers a search that
+# mostly waits, as on Spark.
 QUIET_CPU_SECONDS = 0.25
 QUIET_SECONDS = 2.0
 
@@ -52,7 +52,7 @@ class Announcer:
         engine: str,
         seed: int | None = None,
     ) -> None:
-        """`engine` and `seed` record in the traces how they were found."""
+        """Create an announcer. `engine` and `seed` are recorded in each trace as its origin."""
         self.builder = builder
         self.findings = findings
         self.listener = listener
@@ -100,7 +100,7 @@ class Announcer:
 
         if (moved := finding.moved_to(model)) is None:
             return
-        # Code that breaks a rule, say by changing a global, may have caused the violation.
+        # Check first that the user's code is pure: changing a global, say, can fake a violation.
         self.builder.verify()
         system = self.builder.system
         try:

@@ -51,9 +51,10 @@ def model_scale(model: Model) -> Scale:
 
 
 def path_by_times(model: Model, trace: Trace) -> Execution | None:
-    """Find a timed trace in a model on another scale; None if it has no counterpart there.
+    """Return the trace's path in a model with another clock tick; None if there is no such path.
 
-    Rounding every time down to a tick keeps each duration within its widened bounds.
+    Each step's time is rounded down to a tick, which keeps every delay within the model's rounded
+    bounds.
     """
     presenter = trace.system.presenter
     tick = model_scale(model).tick
@@ -111,7 +112,7 @@ def position_in(model: Model, trace: Trace, position: int) -> int:
 
 
 def merged_nodes(state: State) -> list[bool]:
-    """Return for each class node whether its dict orders are merged."""
+    """Return for each mutable node whether the order of its dicts' keys is ignored."""
     nodes = (value.node for value in state if isinstance(value, NodeState))
     return [node.is_merged for node in nodes if isinstance(node, Snapshot)]
 

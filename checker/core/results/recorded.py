@@ -92,10 +92,10 @@ def relabellings(
 ) -> Iterator[Recording]:
     """Yield copies of the recording with their step labels renumbered to fit `model`.
 
-    A label numbers a handler's outcomes (`way`) and an unordered channel's messages (`which`), and
-    another version of Python numbers them differently. So a depth-first search finds each path with
-    the recorded actions and digests. It must backtrack, because the digests that all versions share
-    are coarse: several steps may match until a later state tells them apart.
+    In a label, `way` numbers a handler's outcomes, and `which` an unordered channel's messages.
+    These numbers depend on the Python version. So a depth-first search finds each path with the
+    recorded actions and digests. It must backtrack, because version-independent digests are coarse:
+    several steps may match until a later state tells them apart.
 
     If `is_lenient`, the recording accepts some states without comparing digests. Then only `way`
     and `which` may differ from the recorded labels, and the search is bounded.
@@ -201,7 +201,7 @@ def replay_steps(
             raise mismatch(f"the model has no step {recorded}")
         step = execute_step(presenter, model, recorded.number, index, state)
         matches = isinstance(step, TraceStep) and recording.has_state(step.number, step.after)
-        # An old label may stand for several steps.
+        # Older releases gave several steps the same label, so try the others too.
         if not matches and not is_recorded(recording, step):
             others = [
                 execute_step(presenter, model, recorded.number, other, state)

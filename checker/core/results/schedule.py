@@ -1,15 +1,14 @@
 """Test whether changed code still fails on a stored trace's steps (`replay --steps-only`).
 
-A *schedule* says who acts in each step: which channel delivers, which node times out, who crashes.
-It omits what an edit may change: states, and the numbering of outcomes, timers and unordered
-messages. So several executions may follow one schedule, and a violation is gone only if none shows
-it. `ScheduleSearch` explores them all, starting with those closest to the recording.
+The trace is reduced to a *schedule*, which says only who acts in each step: which channel delivers,
+which node times out, who crashes. States are ignored, since an edit may change them. So is the
+numbering of outcomes, timers and unordered messages. Several executions may thus follow one
+schedule, and the violation is gone only if none shows it. `ScheduleSearch` explores them all,
+closest to the recording first, and confirms each violation that it finds.
 
-A liveness counterexample is a *lasso*, which ends in a cycle that repeats forever. The search then
-looks for a cycle of *points*, which are pairs (position in the schedule, state). The new cycle may
-span several rounds of the old one.
-
-`with_violation` confirms each violation before it is reported.
+The search visits *points*: pairs (position in the schedule, state). If the trace is a *lasso*,
+which ends in a cycle that repeats forever, the search looks for a cycle of points. That cycle may
+span several rounds of the recorded one.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class Status(StrEnum):
     GONE = "gone"
     IMPOSSIBLE = "impossible"
     UNDECIDED = "undecided"
-    # For a trace without a violation: a witness or a plain execution.
+    # The status of a trace that has no violation and still runs.
     REPLAYS = "replays"
     UNREACHED = "unreached"
 
@@ -151,7 +150,7 @@ def replay_schedule(system: System, recording: Recording) -> ScheduleResult:
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """One position of a schedule."""
+    """One step of a schedule: the recorded step, and the model's steps that may stand for it."""
 
     recorded: RecordedStep
     steps: Sequence[int]  # indices into `model.steps`
@@ -355,8 +354,9 @@ class ScheduleSearch:
     def further_steps(self) -> list[int]:
         """Return the steps that may follow the end of the schedule.
 
-        Changed code may still have work there, such as one more message. That alone must not hide a
-        violation in a quiescent state, so the execution goes on, without further faults.
+        Changed code may still have work to do, such as one more message to deliver. Stopping early
+        would miss a violation in the quiescent state, so the execution goes on, without further
+        faults.
         """
         violation = self.header.violation
         was_late = violation is not None and LATENESS in dict(violation.values)  # a missed deadline
@@ -409,7 +409,7 @@ class ScheduleSearch:
         return self.confirmed(point, ()) if self.is_suspect(point) else None
 
     def closed_at(self, point: Point, number: int) -> Trace | None:
-        """Return a trace if `point` repeats an earlier point of its path in a violating cycle."""
+        """Return a counterexample if `point` closes a cycle that violates the property."""
         known = self.points[number]
         if known is point or known not in (path := point.path()):
             return None
@@ -452,9 +452,9 @@ class ScheduleSearch:
                 states = [start.state, *(point.state for _, point in cycle[:-1])]
                 unfairness = why_unfair(self.space, steps, states)
                 self.unfairness = self.unfairness or unfairness
-                # The tour is a cycle through every edge of this strongly connected component (SCC).
-                # If it starves a step, so does every smaller cycle. But a smaller cycle that avoids
-                # a loss or a goal may be a violation even if the tour is not.
+                # The cycle through all edges of this strongly connected component is no violation.
+                # If it is unfair to a step, so is every smaller cycle. Otherwise a smaller cycle
+                # that avoids a loss or a goal may be a violation, so the answer is in doubt.
                 has_loss = any(self.space.fairness.is_loss[step] for step in steps)
                 if len(edges) == len(scc) or (unfairness and not has_loss):
                     continue

@@ -40,7 +40,7 @@ def note_changes(name: str, step: ExecutedStep, slot: int) -> Iterator[SlotChang
 
 @dataclass
 class Operation:
-    """A row of the table. Step 0 is the start of the nodes."""
+    """A row of the table: one call and its return. Step 0 is the start of the nodes."""
 
     client: str
     call: Call | None  # None for a return without a call

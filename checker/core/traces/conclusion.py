@@ -31,8 +31,8 @@ from .trace import Trace, numbers_of
 if TYPE_CHECKING:
     from .reasons import Because
 
-# The words for how a lasso violates each kind of property. The stored text says only that the
-# execution never ends.
+# How a lasso violates each kind of property, for display. The text in the trace file says only that
+# the execution never ends.
 CYCLE_FAILURES = {
     PropertyKind.EVENTUALLY_ALWAYS: "it is false",
     PropertyKind.LEADS_TO: "the goal is never reached",
@@ -75,7 +75,7 @@ def displayed_violation(trace: Trace) -> Violation | None:
                 if message := message_in_cycle(trace, prop):
                     text += f": {message}"
                 if trace.has_plain_clock:
-                    # The values only list the cycle's first steps, which look alike in any round.
+                    # Drop the values: they only list the cycle's first steps, alike in every round.
                     values = ()
             else:
                 text += f", and {failure}"
@@ -104,7 +104,7 @@ def message_in_cycle(trace: Trace, prop: Property) -> str:
 
 
 def unsettled_lines(trace: Trace) -> list[str]:
-    """Return lines on the false properties and waiting tasks after a run without a violation."""
+    """Return lines on the false `eventually_always` properties or waiting tasks at a run's end."""
     if trace.time is None or not trace.has_plain_clock:  # only asyncio programs have tasks
         return trace.system.presenter.waiting_lines(trace)
     space = ReferenceSpace(trace.model)
@@ -157,7 +157,7 @@ def false_parts(trace: Trace, may_be_whole: bool = False) -> list[Because]:
     from .reasons import find_reasons
 
     states, loop = trace.unfolded.vectors, trace.unfolded.loop_start
-    # Suppress outside `imports()`, whose checks of the user's code raise only on exit.
+    # `suppress` must enclose `imports()`, which raises its errors about user code only on exit.
     with suppress(ModelError), trace.system.imports():
         return find_reasons(trace.model, trace.prop, trace.violation, states, loop, may_be_whole)
     return []

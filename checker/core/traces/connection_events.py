@@ -47,9 +47,9 @@ def learned_end(step: Transition) -> Learned | None:
 
 
 def opened_connections(step: Transition) -> list[list[End]]:
-    """Return the ends of each connection that a step opens; it opens at most one per pair.
+    """Return the ends of each connection that a step opens, at most one per pair of nodes.
 
-    States alone would not do: a step can close a connection and give its numbers to a new one.
+    Comparing states would miss some: a step can close a connection and reuse its numbers at once.
     """
     if step.step.action == "learn" or not (announced := announced_ends(step)):
         return []

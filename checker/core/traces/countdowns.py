@@ -1,12 +1,12 @@
 """Find when each timer and message of an execution starts and ends, to give steps real times.
 
 In a timed model, each *item* (a timer, message or link request) has two counters: the ticks until
-it may happen (`earliest`), and until it must (`latest`). States do not identify items: two messages
-can be equal, and a restarted timer can look like the old one.
+it may happen (`earliest`), and until it must (`latest`). An item is hard to follow from state to
+state: two messages can be equal, and a restarted timer can look like the old one.
 
-So each step is run again in a *tagged* state, where each `latest` is replaced by a unique number.
-Steps only copy counters and test them for zero, so tags travel with their items, and an untagged
-item is new. Thus this module need not know what each fault does.
+So each item's `latest` is replaced by a unique number, its *tag*, and each step other than a tick
+(an *event*) is run again. Such steps only copy counters and test them for zero. Tags therefore stay
+with their items, whatever the step or fault, and an untagged item is new.
 """
 
 from __future__ import annotations
@@ -184,7 +184,7 @@ class Countdowns:
         narrowed = footprint_in_state(self.model, step, executed.before)
         assert not isinstance(narrowed, Disabled)
         if isinstance(narrowed.message, Timed):
-            # Of equal messages the oldest goes first: it is ready first, and due first.
+            # Among equal messages, consume the oldest: it is ready first, and due first.
             channel, _ = self.model.hints.dynamic_footprints[step.action, step.arguments]
             copies = [each for each in state[channel] if is_same(each.item, narrowed.message.item)]
             oldest = min(copies, key=lambda each: each.latest)
@@ -205,7 +205,7 @@ class Countdowns:
         return after
 
     def head(self, step: Step, queue: tuple[Any, ...]) -> list[int]:
-        """Return the tag of the first item in the queue, or in its connection that `step` names."""
+        """Return the first tag in the queue, or in the connection that `step` names, as a list."""
         number = dict(step.arguments).get("connection")
         numbered = (each for each in queue if str(getattr(each, "number", "")) == number)
         return tags_in(next(numbered, queue))[:1]

@@ -1,8 +1,9 @@
 """Solve constraints of the form `time[b] >= time[a] + gap`, to give a trace's steps real times.
 
 A constraint may also add a multiple of an unknown *period*, the duration of the trace's repeating
-part. Bellman-Ford finds the earliest integer solution, or a cycle of constraints that contradict
-each other. That cycle's length is linear in the period, which tells how far the period must grow.
+part. For a given period, Bellman-Ford finds the earliest integer solution, or a cycle of
+constraints that contradict each other. Summing that cycle's constraints shows which longer period,
+if any, would remove the contradiction.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def solve_differences(
 def earliest_times(
     count: int, constraints: Sequence[Constraint], period: int
 ) -> tuple[list[int], list[Constraint]]:
-    """Return the earliest times, and a contradictory cycle, which is empty if they are valid."""
+    """Return (earliest times, []), or else invalid times and a cycle of conflicting constraints."""
     times = [0] * count
     causes: dict[int, Constraint] = {}  # for each time, the constraint that last raised it
     while True:
@@ -71,7 +72,7 @@ def earliest_times(
 
 
 def find_cycle(causes: dict[int, Constraint]) -> list[Constraint]:
-    """Return a cycle of constraints in `causes`, or []. A cycle would raise its times forever."""
+    """Return a cycle of constraints in `causes`, which proves a contradiction, or else []."""
     reached_from: dict[int, int] = {}
     for start in causes:
         index = start

@@ -16,8 +16,8 @@ from roamcheck.checker.verdicts.failures import INDENT, tested_frames
 from roamcheck.nodes.analysis.origins import library_root, location, origin_of, short_path
 
 CRITICAL = "◆"
-# The search for the critical step must not slow a small check. Counts keep the text the same on
-# every machine, and the CPU time only guards against slow handlers.
+# Limits that keep the search for the critical step from slowing a small check. Limits on counts
+# give the same output on every machine. The CPU limit only guards against slow handlers.
 LOOKAHEAD_STEPS = 5_000  # steps that the search tries, enabled or not
 LOOKAHEAD_SECONDS = 0.5
 

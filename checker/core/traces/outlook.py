@@ -110,7 +110,7 @@ class OutlookSearch(Generic[S]):
         graph = self.graph
 
         def may_loop(node: S) -> bool:
-            """Return whether staying in this state is fair: each fairness class has a self-loop."""
+            """Return whether it is fair to stay in this state, by taking only self-loops."""
             targets = dict(graph.successors(node))
             fair = [step for step in graph.enabled(node) if graph.model.steps[step].kind.is_fair]
             served = {graph.fairness_class(node, step) for step in fair if targets[step] == node}
@@ -126,10 +126,10 @@ class OutlookSearch(Generic[S]):
         )
 
     def point_of_no_return(self, states: Sequence[State], seconds: float = inf) -> int | None:
-        """Return the number of the critical step of an execution, whose step n leads to state n.
+        """Return the number of an execution's critical step. Step n leads to `states[n]`.
 
-        Return None if a later move can still repair the last state, if the violation is unavoidable
-        from the start, or if the search exceeds its limits.
+        Return None if success is still possible from the last state, if the violation is
+        unavoidable from the start, or if the search exceeds its limits.
         """
         doomed: set[S] = set()  # going backwards, each search skips the states already doomed
         deadline = process_time() + seconds

@@ -1,8 +1,8 @@
 """An interface to a model's states and steps, used to confirm that a trace violates a property.
 
-Searches store states in different forms, so `node` here is a state in any such form (not a network
-node). The interface defines which steps are enabled and fair, and which states are *quiescent*: the
-protocol has nothing left to do.
+It defines which steps are enabled and fair, and which states are *quiescent*: the protocol has
+nothing left to do. Each search stores states in its own way. A parameter `node` is such a stored
+state, and not a network node.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class StateSpace(ABC, Generic[S]):
         self.model = model
         self.fairness = Fairness(model)
         self.has_move_budget = model.semantics.has_move_budget
-        # Caches `fairness_class`: (state, step index) → the obligation that the step discharges.
+        # Caches `fairness_class` by (state, step index).
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
         # The indices of the steps that have constraints; only those can be pruned.
         self.constrained = [index for index, step in enumerate(model.steps) if step.constraints]
@@ -47,7 +47,9 @@ class StateSpace(ABC, Generic[S]):
         """Return the state vector."""
 
     def plain_state(self, node: S) -> State:
-        """Return the state without the marks of `every_step` properties, which affect no step."""
+        """Return the state without what `every_step` properties record in it. No step reads
+        that.
+        """
         return ExactTuple(map(unmarked, self.state(node)))
 
     @abstractmethod
@@ -125,10 +127,10 @@ class StateSpace(ABC, Generic[S]):
         return all(self.may_omit(node, step) for step in fair_steps)
 
     def fairness_class(self, node: S, index: int) -> Hashable:
-        """Return the fairness obligation that an enabled step discharges.
+        """Return the fairness class of the enabled step `index` in the state `node`.
 
-        `node` is the state and `index` the step. Steps that share an obligation get the same
-        number. If a handler raises while it is computed, the step is its own class.
+        Taking any step of a class satisfies fairness for the whole class. If a handler raises while
+        the class is computed, the step is its own class.
         """
         # Only a `dynamic` step's class depends on the state, such as on the message it delivers.
         if index not in self.fairness.dynamic:

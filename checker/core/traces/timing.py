@@ -1,17 +1,18 @@
 """Find real times for the steps of a timed execution, or the durations that make it impossible.
 
-A search may round durations to a coarse clock tick, so its ticks prove nothing. They are dropped,
-and each remaining step, an *event*, gets a time that satisfies the exact durations of all *items*
-(timers and messages, each identified by a *tag*):
+A search may round durations to a coarse clock tick, so its ticks do not give true times. The ticks
+are dropped, and each remaining step, an *event*, gets a time. The times must respect the exact
+durations of all *items* (timers and messages, each identified by a *tag*):
 
 * Events keep their order.
 * A timer fires, and a message is delivered or lost, only after its minimum delay.
-* Time does not pass an item's maximum delay while the item can be served. An item that was held
-  back, as by a partition, may be overdue on release. It is then served at once.
+* An item happens within its maximum delay, unless it is held back, as by a partition. If it is
+  overdue on release, it happens at once.
+* If the execution ends in a cycle, its times repeat with a positive period.
 
-Each rule bounds the difference of two times. The last needs a *choice*: was the item overdue or
-not? The ticks suggest an answer, which is revised only if it takes part in a conflict. On exact
-ticks it is always right. If the execution ends in a cycle, its times repeat with a positive period.
+Each rule bounds the difference of two times. Each released item needs a *choice*: was it overdue?
+The ticks suggest an answer, which is right if they are exact. The other answer is tried only if the
+first is part of a contradiction.
 """
 
 from __future__ import annotations
@@ -129,8 +130,8 @@ class Problem:
                 t for t in countdowns.places[event] if countdowns.by_tag[t].start <= self.prefix
             }
 
-        # Each round ends an item that started before the cycle, or no later round will, since items
-        # of one kind end in the order in which they start. That bounds the number of rounds.
+        # Few rounds are needed. Items of one kind end in the order in which they start, so once a
+        # round ends no item from before the cycle, no later round will.
         for _ in range(len(countdowns.places[-1]) + 2):
             self.last_round = len(countdowns.states) - 1
             for event in cycle:
@@ -142,7 +143,9 @@ class Problem:
         self.lasting &= old_tags(end)
 
     def fold(self, event: int) -> tuple[int, int]:
-        """Return the event of the first round that `event` repeats, and how many rounds later."""
+        """Map an unrolled event to (its counterpart in the first round, the rounds between
+        them).
+        """
         if event <= self.count:
             return event, 0
         rounds, offset = divmod(event - self.prefix - 1, self.count - self.prefix)
@@ -160,10 +163,10 @@ class Problem:
         self.spans[tag] = [*self.countdowns.urgent_spans(tag)]
 
     def deadlines(self) -> Iterator[Deadline]:
-        """Yield each item's deadlines.
+        """Yield the spans of events in which each item's maximum delay applies.
 
-        An item that `examine` has not seen gets one deadline for its whole life. That is the
-        strictest and the usual case, and assuming it needs no calls of handlers.
+        Until `examine` has computed an item's spans, it gets one span for its whole life. That is
+        the strictest and the usual case, and assuming it needs no calls of handlers.
         """
         for tag, countdown in self.countdowns.by_tag.items():
             for first, last in self.spans.get(tag, [(countdown.start, countdown.end)]):
@@ -174,7 +177,9 @@ class Problem:
         return deadline.first > self.countdowns.by_tag[deadline.tag].start
 
     def constraints(self, revised: frozenset[Deadline]) -> Iterator[Constraint]:
-        """Yield all constraints. The `revised` choices go against what the ticks suggest."""
+        """Yield all constraints. For the deadlines in `revised`, reverse the choice that ticks
+        suggest.
+        """
         by_tag = self.countdowns.by_tag
         for event in range(1, len(self.countdowns.states)):
             yield self.at_least(event - 1, event, 0)

@@ -159,11 +159,11 @@ def track_messages(
 
 
 def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[TrackedMessage]) -> None:
-    """Update the messages that a step queues for their sender, or hands back to it.
+    """Update the fates of undelivered messages that are on their way back to their senders.
 
-    `slots.returns` maps each queue of undelivered messages to its channel. A dropped message that
-    enters one becomes RETURNED; `returned_at` is set when it leaves. If the sender has crashed or
-    is reset by then, the message is dropped after all.
+    They wait in the queues of `slots.returns`. A dropped message that enters such a queue becomes
+    RETURNED, and `returned_at` is set when it leaves. If the sender has crashed or is reset by
+    then, the message is dropped after all.
     """
     before: Any = executed.before
     after: Any = executed.after
@@ -171,7 +171,7 @@ def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[Track
     for slot, channel in slots.returns.items():
         for payload in multiset_difference(after[slot], before[slot]):
             for message in copies_of(payload, channel, messages):
-                # `unsent_message` set `returned_at` as if the sender got it back at once.
+                # Match a dropped message, or one that `unsent_message` prematurely marked returned.
                 if message.ended_at == now and (message.fate == DROPPED or message.returned_at):
                     message.fate = RETURNED
                     message.returned_at = None

@@ -40,7 +40,8 @@ _DISPLAY_TEXTS = {
         "one end of each link points over it, or one reversal is in flight"
     ),
 }
-# No replacement contains a stored phrase, so translating a line twice does no harm.
+# Stored phrases and their display forms. No display form contains a stored phrase, so translating a
+# line twice does no harm.
 _HEADING_PHRASES = {
     "), readings printed but ": "), the pseudocode as printed, except for ",
     "), readings printed": "), the pseudocode as printed",

@@ -1,10 +1,10 @@
 """Find the line of the user's code that makes each change to a node, so that a trace can cite it.
 
-No hook sees a change such as `self.sessions.pop(key)`, and the source does not say what an alias
-refers to. So the node's handler is run again under `sys.settrace`. At each new line of the user's
-code, the trace function takes a *picture*: a record of all values that the node holds. Any
-difference from the previous picture is attributed to the previous line. A change that a library
-makes is thus attributed to the line that called the library.
+A change such as `self.sessions.pop(key)` cannot be intercepted, and aliases defeat reading the
+source. So the node's handler is run again under `sys.settrace`. At each new line of the user's
+code, the tracer takes a *picture*: a record of all values that the node holds. Any difference from
+the previous picture is attributed to the previous line, even if a library that the line called made
+it.
 
 A picture holds the addresses of objects, since a reference could delay a finalizer and so change
 what the handler does. Taking a picture runs none of the user's code, but is far too slow for use
@@ -136,7 +136,8 @@ class LineWatch:
                     continue
                 visits[address(part)] += 1
                 is_foreign = self.origin(part) is not Origin.USER and not is_container(part)
-                # Do not enter a library's object from within another: they all refer to each other.
+                # Skip a library's object inside another one, since such objects all refer to each
+                # other.
                 if not (is_foreign and is_in_library) and (inner := self.parts(part)) is not None:
                     queue.append((path + label, part, inner, is_foreign or is_in_library))
         return picture

@@ -1,14 +1,13 @@
 """Describe how a step changed the attributes of a node, for the lines of a trace.
 
-The node is a mutable Python object, and several of its attributes may refer to one *shared* object.
-Its states before and after the step are separate copies, which do not record which object became
-which. So both object graphs are walked together. Two objects count as the same if they are first
-met at the same attribute path, which is called their *home*.
+The node's states before and after the step are separate copies of a Python object graph. They do
+not record which object became which, so both graphs are walked together. An object's *home* is the
+attribute path at which the walk first meets it. Objects with the same home count as the same.
 
-Any choice of homes gives a true description, because a change of any other reference to the object
-is reported too. To get the description that a reader expects, shared objects are visited last.
-Their preferred home is a dict entry, since a dict tends to own its values. Next comes an attribute,
-and then a list item, whose position may shift.
+A *shared* object is reachable by several paths. Any of them would give a true description as its
+home, since changes to the other references are reported too. To pick the most natural one, shared
+objects are visited last. A dict entry is preferred, since a dict tends to own its values. Next
+comes an attribute, and then a list item, whose position may shift.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Format nodes and messages for display, with the user's own `__repr__` where there is one.
 
-`nodes/objects/text.py` and `model/support/text.py` also format values, but their texts are stored
-in traces and JSON, and so cannot change. The texts made here must never be stored or compared.
+These texts must never be stored or compared. Traces and JSON use the fixed formats of
+`nodes/objects/text.py` and `model/support/text.py` instead.
 
-A mutable object arrives as a *form*: a frozen copy made of nested tuples, in which a *term* encodes
-one value and a *record* one object. An object with several references is spelled out at one
-attribute path, its *home*.
+A mutable object is passed in as a *form*: a frozen copy made of nested tuples. In a form, a *term*
+encodes one value, and a *record* one object. An object with several references is printed in full
+only at one attribute path, its *home*.
 """
 
 from __future__ import annotations
@@ -170,7 +170,7 @@ class ReadablePrinter(FormPrinter):
             copies = [thaw((root, *self.form[1:]), self.references) for _ in range(2)]
         except Exception:  # the object cannot be rebuilt, as with a generator
             return None
-        # Reject a repr that shows a memory address. In any notation, it differs between two copies.
+        # Reject a repr that shows a memory address, which is detected by printing two copies.
         first, second = (call_safely(repr, copy) for copy in copies)
         return first if first == second else None
 

@@ -1,8 +1,10 @@
 """Let old trace files replay although later bug fixes have changed some of their steps.
 
 A trace file stores each step's label and a hash of the state after it. These functions rebuild the
-label or state that an earlier release would have stored. A *lane* is the room in a state for one
-live tcp connection between two nodes.
+label or state that an earlier release would have stored.
+
+For example, states now have several *lanes* if needed, each holding one live tcp connection between
+the same two nodes. Earlier releases had only one.
 """
 
 from __future__ import annotations

@@ -1,16 +1,16 @@
 """Write a trace of a user's network as a file: a JSON header line, then one line per step.
 
 The file holds no code, so replaying it needs the model. It stores *digests* (hashes) of each state,
-which a replay compares. *Exact* digests depend on the Python version. Other versions compare the
-coarser *portable* digests instead.
+which a replay compares. *Exact* digests depend on the Python version, so a replay under another
+Python compares the coarser *portable* digests.
 
-The oldest version of the format `roamcheck-network-trace` that suffices is written:
+Each file uses the oldest version of the format `roamcheck-network-trace` that can express it:
 
 * Version 2 adds parallel tcp connections (`lanes`), the `clocks` of asyncio programs, and the clock
   ticks of models with rounded durations.
-* Version 3 is for states that hold private names of a runtime, such as asyncio's. It has no exact
-  digests, and hashes a summary of each such node.
-* `exact_format` says what needs a later version.
+* Version 3 is for nodes that hold the internals of a runtime such as asyncio. It hashes a summary
+  of each such node, and has no exact digests.
+* For traces with exact digests, `exact_format` chooses the version.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ def portable_digest(
     state: State, sorts_classes: bool = True, known: KnownTexts | None = None
 ) -> str:
     """Return a coarser digest of the state, which is the same in every version of Python."""
-    # An unordered channel is sorted by exact digests, so the order within a slot is left out.
+    # Ignore the order within a queue: in an unordered channel, it depends on the Python version.
     text = known or KnownTexts(partial(portable_text, sorts_classes=sorts_classes))
     slots = [
         sorted(text.of_each(value)) if type(value) is tuple else text(value)

@@ -156,8 +156,9 @@ class NetworkRecording(Recording):
     def has_violation(self, violation: Violation | None) -> bool:
         """Return whether the replay's `violation` is acceptable in place of the recorded one.
 
-        Any violation is, unless the model was edited and some digests were skipped. The values that
-        the two violations report must then match, except in 0.3 traces with `clocks`.
+        Normally any violation is accepted. But if the model was edited and some digests were
+        skipped, both violations must report the same values. Traces of release 0.3 with `clocks`
+        are exempt.
         """
         if not (self.is_lenient and self.is_edited) or self.predates_moving_clocks():
             return True
@@ -218,9 +219,9 @@ class NetworkRecording(Recording):
 
 
 def lacks_released_digest(value: Any) -> bool:
-    """Return whether the digest that releases up to 0.4 stored for `value` is irreproducible.
+    """Return whether a replay cannot reproduce the digest that releases up to 0.4 gave `value`.
 
-    That is so if they hashed private fields, such as a socket's, of a node within `value`.
+    Those releases hashed the private fields of some objects in nodes, such as sockets.
     """
     if isinstance(value, Digested):
         return not value.has_released_digest()

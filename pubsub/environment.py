@@ -1,13 +1,14 @@
 """Move the brokers and subscribers of a publish/subscribe model, and decide who must get an event.
 
 The brokers form one or more trees, and subscribers attach to them. Each move is a function that
-returns a `Change`, or else the condition that is not met.
+returns a `Change`, or a text that names its unmet precondition.
 
-A new subscription needs time to spread, and we cannot see when it has. So we wait until the network
-*rests*: no message can be delivered, all failures are noticed, and only periodic timers run.
+A subscription (a *filter*) needs time to spread, and we cannot see when it has. So we wait until
+the network *rests*: no message can be delivered, all failures are noticed, and only periodic timers
+run.
 
-* An event is *owed* to a subscriber if it matches a filter that has spread. That means that the
-  network has rested while the subscriber had the filter and was attached in the publisher's tree.
+* An event is *owed* to a subscriber if it matches a filter that has spread: the network has rested
+  while the subscriber had the filter and was attached in the publisher's tree.
 * An owed event is also *due* if nothing has moved since the last rest, and the subscriber is in
   that tree now.
 """
@@ -40,7 +41,7 @@ class World:
     moves: int  # the number of moves that are left
     overlap: int
     events: int
-    has_racing_joins: bool  # otherwise no move overlaps a subscriber's first attachment
+    has_racing_joins: bool  # whether moves may overlap a subscriber's first attachment
     published: int = 0
     # The number of moves that have begun since the last rest, or were still unfinished then.
     unfinished: int = 0
@@ -207,7 +208,7 @@ def announce(subscriber: str, environment: World) -> Change | str:
 
 
 def depart(subscriber: str, environment: World) -> Change | str:
-    """Detach a subscriber that has announced its move. The judge defers this until `ready`."""
+    """Detach a subscriber that has announced its move. The step waits until it calls `ready`."""
     c = environment.client(subscriber)
     if c.phase != "leaving":
         return "the subscriber has announced a move"
@@ -261,9 +262,9 @@ def link_flap(broker: str, environment: FlappingWorld) -> Change | str:
 
 
 def link_back(broker: str, environment: FlappingWorld) -> Change | str:
-    """Restore the flapping link from a broker to its parent.
+    """Restore the temporarily failed link from a broker to its parent.
 
-    The broker does not choose this move, so the move does not wait for it to notice other failures.
+    Unlike a move that the broker chooses, this does not wait until it has noticed other failures.
     """
     flapping = dict(environment.flapping)
     if broker not in flapping:

@@ -42,8 +42,8 @@ RESET: dict[str, Any] = {
 class Tally(Node):
     """A node that records every delivery, in place of the `Judge`.
 
-    The `Judge` would record only the first duplicate, and could delay a move. The run collects
-    `earlier` after each move, so this node stays small and cheap to copy.
+    The `Judge` would record only the first duplicate, and could delay a move. Each move hands the
+    deliveries to the run through `earlier`, so this node stays small and cheap to copy.
     """
 
     def __init__(self) -> None:
@@ -59,7 +59,7 @@ class Tally(Node):
 
 
 def is_announced(model: ComparableNetwork) -> bool:
-    """Return whether the model's only hand-overs are those announced to the subscriber first."""
+    """Return whether the model has hand-overs, and warns the subscriber before every one."""
     return "announced-move" in model.kinds and "client-move" not in model.kinds
 
 
@@ -68,7 +68,7 @@ def declared_kinds(model: ComparableNetwork) -> set[str]:
 
 
 def has_own_functions(value: Any) -> bool:
-    """Return whether a keyword holds a move or a property that this package has not put there."""
+    """Return whether a `Network` keyword holds a move or property that the user has added."""
     entries = value if isinstance(value, list | tuple) else [value] if value else []
     modules = (getattr(getattr(each, "func", each), "__module__", None) for each in entries)
     return any(not str(module).startswith(f"{__package__}.") for module in modules)
@@ -87,7 +87,7 @@ def classes_in(model: ComparableNetwork) -> tuple[Any, Any, bool]:
     strangers = nodes.keys() - {JUDGE, *brokers, *clients, *map(line_of, brokers)}
     refused = {
         "nodes": others or strangers or any(len(each) > 1 for each in kinds),
-        "synchronous": model.synchronous,  # such a link could lose nothing
+        "synchronous": model.synchronous,  # a synchronous link cannot lose messages
         "transport": model.transport != "link",
         **{name: has_own_functions(getattr(model, name)) for name in MOVE_LISTS},
     }

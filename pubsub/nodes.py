@@ -35,7 +35,7 @@ def line_of(broker: str) -> str:
 
 
 def require_done(hook: str, result: object) -> None:
-    """Raise ModelError if `result` is LATER, for a hook that may not defer its work.
+    """Raise ModelError if a hook that may not defer its work has returned LATER.
 
     Deferring would block the move that called the hook, so that move would go untested.
     """
@@ -180,7 +180,9 @@ class Broker(Participant):
     def _construct(
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
-        """Run `__init__`. After a crash, drop the parent and links that its old arguments name."""
+        """Run `__init__`. After a crash, clear the parent and links, since its arguments are
+        stale.
+        """
         result = run_init()
         if not hasattr(self, "_links"):  # `vars` here would turn on slow purity checks in all runs
             effects.refuse("must call super().__init__(*args); or set up attributes in start()")
@@ -223,7 +225,7 @@ class Subscriber(Participant):
 
     def deliver(self, event: str) -> None:
         """Hand an event to the application."""
-        # A control message that is delivered by mistake must not pass for a call of `ready`.
+        # Quote an `event` that equals READY, or the judge would take it for a call of `ready`.
         self.note(JUDGE, (self.name, repr(event) if event == READY else event))
 
     def ready(self) -> None:
@@ -252,7 +254,7 @@ class Subscriber(Participant):
 class Line(Node):
     """A relay that forwards direct messages, which bypass the tree, to one broker.
 
-    Two nodes can have only one link, and the tree may need the link between two brokers.
+    Brokers cannot be linked for this: two nodes can have only one link, and the tree may need it.
     """
 
     def __init__(self, owner: str) -> None:

@@ -35,7 +35,7 @@ def nodes_and_links(
         links += product(brokers, map(line_of, brokers))
     if taken := brokers.keys() & others.keys():
         raise UsageError(f"graph: rename the broker {min(taken)!r}, since that name is reserved")
-    # As in the papers, a link has no connections that could overlap.
+    # As in the papers, a link comes back only after both ends have noticed its failure.
     return {"nodes": brokers | others, "links": links, "transport": "link"}
 
 

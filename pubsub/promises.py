@@ -34,7 +34,10 @@ UNPROMISED = SimpleNamespace(**{name: marked_copy(name) for name in PROMISES})
 
 
 def optional_properties(promises: object) -> list[Any]:
-    """Return the function for each of `PROMISES`. Raises ModelError."""
+    """Return a property for each of `PROMISES`, checked only on request unless in `promises`.
+
+    Raises ModelError.
+    """
     names = promises.split("+") if isinstance(promises, str) else promises
     if not isinstance(names, list | tuple | Set) or any(name not in PROMISES for name in names):
         raise ModelError(

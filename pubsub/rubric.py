@@ -35,9 +35,10 @@ class ComparableNetwork(Network, Rubric):
         return {name: Criterion(word, "something_is_owed") for name, word in WORDS.items()}
 
     def untested(self, calls: Sequence[Call] | None) -> Collection[str]:
-        """Return `in_order` if the moves in `calls`, or else the model's bounds, cannot violate it.
+        """Return ["in_order"] if too few events are published to test their order, or else [].
 
-        A reordering needs two events of one publisher, and a subscriber that wants both.
+        A reordering needs two events of one publisher, and a subscriber that wants both. `calls`
+        are a run's moves; if None, the model's bound on events decides.
         """
         world = self.initial_world()
         if calls is None:

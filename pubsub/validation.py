@@ -97,7 +97,8 @@ def validate_signature(where: str, method: FunctionType, original: FunctionType)
 def may_be_called(name: str, methods: Iterable[FunctionType]) -> bool:
     """Return whether the user's source may call the method `name`, which looks like a hook.
 
-    A protocol may name a helper `on_ack`, and even look it up by a message's tag.
+    If so, it is no misspelt hook: a helper may be named `on_ack`, and even be looked up by a
+    message's tag.
     """
     files = {method.__code__.co_filename for method in methods}
     use = re.compile(rf"(?<!def )\b{name}\b|\bon_\b|@.*\s+def {name}\b")

@@ -33,7 +33,8 @@ CANCEL_TIMEOUT = 15  # seconds
 EXECUTOR_TIMEOUT = 300  # seconds that tasks may wait without any executor
 # The seconds without an executor after which a note is logged. Starting one usually takes less.
 NOTE_SECONDS = 30
-# The most seconds of waiting that one poll adds. A longer gap is the time between two actions.
+# The most seconds that one poll counts as waiting, so that idle time between two actions does not
+# add up.
 MAX_POLL_GAP = 5
 SETTLE_SECONDS = 1.5  # the cluster counts as complete if no executor joins for this long
 PROBE_ROWS = 100_000  # more than any cluster has cores

@@ -1,7 +1,7 @@
 """Collect the user's modules and data files that must be sent to Spark's executors.
 
-The driver finds them by reading the source, so it also covers code that rarely runs. It may miss a
-file whose name is computed. `workspace.py` then fails the job when that file is opened.
+They are found by reading the source, not by running it, so rarely run code is covered too. A file
+whose name is computed may be missed. `workspace.py` then fails the job that opens it.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ PRELOADED_MODULES = (
 def warm_up_worker() -> None:
     """Import the compiled engine once for this process and its forks.
 
-    Freezes its objects, because Spark runs the garbage collector after every task.
+    `gc.freeze` hides its objects from the garbage collection that Spark runs after every task.
     """
     from roamcheck.native import is_built
 

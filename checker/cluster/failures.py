@@ -104,7 +104,7 @@ def package_versions() -> Mapping[str, str]:
         "python": "{}.{}".format(*sys.version_info),
         "roamcheck": __version__,
         "roamcheck sources": sources.digest(*sources.VERDICT_PACKAGES),
-        # An executor without the extension is many times slower, and nobody sees its warning.
+        # Compared too: without it, an executor is many times slower and nobody sees its warning.
         "roamcheck's C extension": "built" if native.is_built() else "missing",
         **{name: metadata.version(name) for name in PACKAGES},
     }

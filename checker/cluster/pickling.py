@@ -104,8 +104,8 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
     def reducer_override(self, obj: Any) -> Any:
         """Return the recipe to rebuild `obj`, and tell the builder what that depends on."""
         if isinstance(obj, type | ModuleType) and self.is_own(obj):
-            # Reading `__annotations__` may create it. Always read it, so that the pickle's digest
-            # is the same whether or not other code has done so.
+            # Reading `__annotations__` may create it, which changes the pickle. Always read it, so
+            # that the digest does not depend on earlier reads.
             with suppress(Exception):  # since Python 3.14, this evaluates them
                 _ = obj.__annotations__
         if isinstance(obj, ModuleType):
@@ -227,7 +227,7 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
         # Pickling discovers imports within functions, data files and classes. The pickle must
         # record these too, so repeat it until nothing new is found.
         while True:
-            # A lazy import must yield the pickled classes, and not second copies from the file.
+            # Pickle the modules too, or an import on the executor would redefine their classes.
             modules = {name: sys.modules[name] for name in sorted(by_value & {*builder.modules})}
             pickler = ModelPickler(builder, by_value, files)
             try:

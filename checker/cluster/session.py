@@ -89,7 +89,7 @@ def spark_session(
         yield session
         return
     origin = "--master" if master else "SPARK_REMOTE"
-    # A client of Spark Connect may have no Spark installation, and so no site.
+    # A Spark Connect client may have no Spark installation whose configuration we could read.
     master = master or os.environ.get("SPARK_REMOTE", "")
     site = None
     if not master.startswith(CONNECT_SCHEME) and GATEWAY_VARIABLES[0] not in os.environ:
@@ -312,7 +312,7 @@ def reset_gateway() -> None:
 
 
 def default_properties(master: str, given: Mapping[str, str], scratch: Path) -> dict[str, str]:
-    """Return the defaults that suit the user's `given` properties. Files go to `scratch`."""
+    """Return default Spark properties that fit the user's `given` ones. Files go to `scratch`."""
     properties = {**BASE_PROPERTIES, "spark.local.dir": str(scratch)}
     properties["spark.sql.warehouse.dir"] = str(scratch / "warehouse")
     if master.startswith("local"):
@@ -332,7 +332,7 @@ def default_properties(master: str, given: Mapping[str, str], scratch: Path) -> 
 
 
 def site_master(site: Site) -> tuple[str, str]:
-    """Return the setting that names the site's master, and its value."""
+    """Return the name and value of the setting that gives the Spark installation's master."""
     settings = {**site.environment, **site.properties}
     for name in ("spark.remote", "SPARK_REMOTE", "spark.master", "MASTER"):
         if settings.get(name):

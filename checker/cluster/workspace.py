@@ -101,7 +101,7 @@ class Workspace:
         """
         if name in self.bundle.packages:
             return PathFinder.find_spec(name, [self.path(self.bundle.packages[name])])
-        # The earlier finders have declined, or are waiting for this one's answer.
+        # Ask only the later finders: the earlier ones have declined, or are calling this one.
         later = sys.meta_path[sys.meta_path.index(self) + 1 :]
         others = (finder for finder in later if not isinstance(finder, Workspace))
         if name in self.bundle.libraries and not any(f.find_spec(name, path) for f in others):

@@ -78,8 +78,8 @@ def explore(
 
 
 def stops_at_first(builder: ModelBuilder, model: Model, options: EngineOptions) -> bool:
-    # With `first`, a search that has only reachability goals ends once all are reached. If the user
-    # also selected `no_exception`, it must go on looking for a handler that raises.
+    # With the option `first`, a search for reachability goals alone ends once all are reached. But
+    # if the user also selected `no_exception`, it must keep looking for exceptions.
     awaits_exception = NO_EXCEPTION in builder.system.selected and all(
         prop.kind is PropertyKind.REACHABILITY for prop in model.properties
     )

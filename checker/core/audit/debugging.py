@@ -1,11 +1,11 @@
 """Replay a stored execution (a trace) under pdb, so that a `breakpoint()` in user code stops.
 
 A trace does not store the choices made within its steps. Finding them runs handlers several times,
-which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first. Then new,
-ordinary (*live*) node objects run straight through the trace. Their coroutines survive from step to
-step, so pdb's `next` can pass an `await`.
+which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first. Then the
+trace runs once on new, ordinary (*live*) node objects. Their coroutines survive from step to step,
+so pdb's `next` can pass an `await`.
 
-Handlers are still barred from I/O, but they have no profile hook and no time limit.
+Handlers still may not do I/O, but they are neither profiled nor timed.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Debugger(pdb.Pdb):
 
     def __init__(self) -> None:
         super().__init__(nosigint=True)
-        self.heading = ""  # of the current step, until it has been shown
+        self.heading = ""  # the current step's heading, until it is shown
         self.is_muted = False
         self.has_quit = False
 
@@ -201,7 +201,9 @@ def perform(
     name: str | None,
     note_rebuild: Callable[[bool], None],
 ) -> Iterator[bool]:
-    """Run the rehearsed steps, yielding after the start and after each. Then evaluate `name`."""
+    """Run the rehearsed steps, yielding after the start and each step. Then call property
+    `name`.
+    """
     executor = live_lockstep(builder, model).executor
     if (objects := executor.objects) is not None:
         # If a handler defers its input, the node is rebuilt by replaying its earlier inputs. Tell

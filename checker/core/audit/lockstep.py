@@ -2,10 +2,10 @@
 
 There are two sides. The *executor* runs the model directly. The *tables* hold the step results that
 the search has memoized, and encode each state as a `Row`. After each step, the executor's state
-must be one of the successors that the tables list. Any of them will do, since the order of a set
-may differ.
+must be one of the successors that the tables list. Any of them will do, since the two sides may
+iterate over a set in different orders.
 
-The executor's state is never derived from the tables. They only steer it towards new transitions.
+The tables help to pick untried steps, but never supply the executor's state.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Claims(NamedTuple):
     properties: Collection[str]  # the properties that hold, and the unreachable goals
     found_exception: bool  # if so, a handler that raises contradicts nothing
     # Returns whether the search skipped some orders of sets or of node starts, so that the tables
-    # may lack outcomes. It is called only on a mismatch, when this process has evaluated the step
+    # may lack outcomes. It is called only on a mismatch, so the answer covers the mismatched step
     # too.
     skipped_orders: Callable[[], bool] = lambda: False
 
@@ -96,7 +96,7 @@ class Lockstep:
 
     @property
     def base_steps(self) -> int:
-        """The default budget after a short search: about 50 ms."""
+        """The default number of steps to audit after a short search. They take about 50 ms."""
         return 160
 
     def is_comparable(self, prop: Property) -> bool:
@@ -317,9 +317,7 @@ class Lockstep:
     # ---- disagreements ---------------------------------------------------------------------------
 
     def executed(self, subject: str, function: Callable[[], T]) -> T:
-        """Call `function` on the executor's side. An exception that the search missed is a
-        mismatch.
-        """
+        """Call the executor's `function`. An exception that the search missed is a mismatch."""
         return self.without_exception(function, lambda text: (subject, text, "raises nothing"))
 
     def searched(self, subject: str, function: Callable[[], T]) -> T:
@@ -355,5 +353,5 @@ def input_slots(model: Model, step: Step) -> Sequence[Slot]:
 
 
 def transition_key(index: int, before: Row, after: Row) -> Hashable:
-    """Return a key for a step and the values that it replaces, whatever the rest of the state."""
+    """Return a key made of a step's index and the old and new values that the step changes."""
     return index, *[pair for pair in zip(before, after, strict=True) if pair[0] != pair[1]]

@@ -56,8 +56,8 @@ class NetworkLockstep(Lockstep):
         self.thawed: dict[Any, Any] = {}  # restored copies by snapshot, used only to compare
         self.current: dict[object, Any] = {}  # the snapshot of each node's current `LiveState`
         self.last_row: Row = ()
-        # If timeouts count as moves, the budget of moves is copied from the search. Only a timeout
-        # that changes something counts, and live nodes cannot tell whether one has.
+        # The slot with the remaining moves is copied from the search if timeouts count as moves.
+        # Only a timeout that changes something counts, and live nodes cannot tell that.
         self.borrowed_slot = compiler.slot[BUDGET] if compiler.net.counts_timeouts else None
         if executor.objects is not None:
             executor.objects.on_rebuild = self.require_repeated
@@ -67,7 +67,7 @@ class NetworkLockstep(Lockstep):
         return NetworkExecutor
 
     def is_comparable(self, prop: Property) -> bool:
-        # A node that changes its class also changes what a liveness property demands of it.
+        # Skip liveness properties if nodes change class, since that changes what is demanded.
         if prop.kind in LIVENESS_KINDS and self.compiler.changing_nodes:
             return False
         return prop.name in self.executor.direct
@@ -151,7 +151,7 @@ class NetworkLockstep(Lockstep):
         found = comparison.difference(name, live.restore(), copy)
         if found is not None:
             return found
-        # Two outcomes may differ in nothing but the timers that they have set.
+        # Compare the timers too, since two outcomes may differ in nothing else.
         timers, expected = live.live.timers, dict(snapshot.variants[0].timers)
         if timers != expected:
             return Difference(f"the timers of {name}", short.repr(timers), short.repr(expected))

@@ -38,7 +38,7 @@ TakeOutput = Callable[[], str]  # returns what has been written since its last c
 
 @contextmanager
 def repeated_warnings() -> Iterator[None]:
-    """Show a warning each time, not only the first: a step is tried until its outcome fits."""
+    """Show a warning each time, or a discarded try of a step could swallow it."""
     with warnings.catch_warnings():
         filters = cast(list[tuple[Any, ...]], warnings.filters)
         for index, (action, *conditions) in enumerate(filters):
@@ -135,7 +135,7 @@ def attempt(
 
 
 class Rerun:
-    """Collects each step's output from the search's own step, for a model without live objects."""
+    """Collects what the search's own steps print, for a model that cannot run on live objects."""
 
     def __init__(self, model: Model, take_output: TakeOutput) -> None:
         self.model = model

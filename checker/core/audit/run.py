@@ -67,15 +67,15 @@ def audited(
     except KeyboardInterrupt:
         audit = None if lockstep is None else replace(outcome(lockstep), interrupted=True)
         return replace(result, audit=audit, stats=replace(result.stats, interrupted=True))
-    # If a node has changed a cached result in place, a mismatch is expected. The search gave the
-    # node a copy, and a warning says so.
+    # Ignore a mismatch if a node has mutated a cached result: in the search, it mutated only a
+    # copy. A warning already says so.
     has_changed = isinstance(builder, NetworkBuilder) and builder.undo_live_changes()
     if has_changed and found is not None:
         return result
     result = replace(result, audit=outcome(lockstep, found))
     if found is None:
         return result
-    # That a goal is unreachable is a claim about all states too.
+    # Withdraw "unreachable" too, since it is also a claim about all states.
     properties = {
         name: prop.doubted(DISAGREES) if isinstance(prop.verdict, Unreachable) else prop
         for name, prop in result.properties.items()
@@ -113,7 +113,7 @@ def lockstep_for(
         if search is None:
             return None
         return Lockstep(Executor(model, Random(SEED)), search, search.predicates, claims)
-    # Even new tables test the search, since they are filled from its snapshots and cached calls.
+    # Without the search's tables, fill new ones. They still use its snapshots and cached calls.
     tables = MemoTables(model) if search is None else search
     memos = PredicateMemos(tables.values) if search is None else search.predicates
     kind = lockstep_of(builder.system.runtime)

@@ -1,11 +1,11 @@
 """Explain a counterexample by finding a small change with which the violation disappears.
 
-One change *forces a test*: a condition in the user's code gets the other outcome in one step. The
-other change lets a lost message arrive. The run *passes* if it then satisfies its properties.
+There are two kinds of change. One *forces a test*: it reverses a condition of the user's code in
+one step. The other lets a lost message arrive. The changed run *passes* if it satisfies its
+properties.
 
-Forcing can reveal code that should have run, which no recorded write or send can show. But the run
-may also pass only because it avoids the situation. So the result is reported as an experiment, not
-as the cause.
+Forcing can point to code that should have run but did not. But the run may also pass only because
+it avoids the situation. So the result is reported as an experiment, not as the cause.
 """
 
 from __future__ import annotations
@@ -91,9 +91,9 @@ class Experiments:
     def best(self, first_steps: Sequence[int]) -> list[Clue]:
         """Return a clue for each forced test with which the run passes, the most useful first.
 
-        Tests that make their step do more come first, since they reveal an omission. The earliest
-        of them is nearest to the cause. A test that makes its step do less may only avoid the
-        situation, so there the latest is best.
+        Tests whose forcing makes the step do more reveal an omission. They come first, the earliest
+        first, as it is nearest to the cause. The other tests may only avoid the situation, and
+        follow with the latest first.
         """
 
         def rank(trial: Trial, run: Run) -> tuple[bool, bool, int]:
@@ -111,8 +111,8 @@ class Experiments:
         """Yield each trial with which the run passes, and that run. Try `first_steps` first."""
         case = self.case
         replica = self.replica
-        # Give up in two cases. A run with rounded durations may be impossible in real time. And a
-        # node that cannot be copied is restored by repeating its calls, without the forced test.
+        # Give up if durations were rounded, since the run may be impossible in real time. Give up
+        # too if a node is restored by repeating its calls, since those would miss the forced test.
         nodes = case.frozen_nodes(0).values()
         is_restored = any(isinstance(node, Snapshot) and node.kind.ignore for node in nodes)
         if case.trace.is_widened or is_restored:
@@ -161,9 +161,9 @@ def is_required(prop: Property) -> bool:
 
 
 def ordered_trials(case: Investigation, first_steps: Sequence[int]) -> Iterator[Trial]:
-    """Yield the tests to force: in `first_steps`, then backwards from the last step.
+    """Yield the tests to force: those in `first_steps`, then the rest from the last step back.
 
-    Tests that read only fixed settings come after all others.
+    Tests that read only fixed settings come last.
     """
     backwards = range(case.trace.length, 0, -1)[:MAX_STEPS]
     of_settings = []

@@ -126,7 +126,7 @@ def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | 
 def rerun_clues(
     case: Investigation, reads: Sequence[Read], known: Sequence[Clue]
 ) -> tuple[list[Clue], list[Clue]]:
-    """Return the clues that need changed reruns: on a lost message, and from experiments."""
+    """Rerun the trace with changes. Return (clues on a lost message, clues from experiments)."""
     lost: list[Clue] = []
     passing: list[Clue] = []
 

@@ -1,9 +1,9 @@
 """Make one condition in the user's code come out true or false, by recompiling its function.
 
 This shows whether the other branch would have avoided a violation. The condition (or *test*) `T`
-becomes `(T, OUTCOME)[switch.is_on]`. That calls no function, so the purity checks treat it like the
-user's own code. The switch is thread-local, since another thread may be checking the same
-functions.
+becomes `(T, OUTCOME)[switch.is_on]`, which is OUTCOME while the switch is on. It adds no call, so
+the checks for side effects treat it like the user's own code. The switch is thread-local, since
+another thread may be checking the same functions.
 """
 
 from __future__ import annotations

@@ -52,7 +52,7 @@ class Investigation:
         self.files: dict[CodeType, SourceFile | None] = {}
         self.frozen_nodes = cache(lambda k: self.presenter.nodes(trace.model, self.vectors[k]))
         self.record = cache(self.record_step)
-        self.live: dict[int, Any] = {}  # by the address of a frozen node, which the trace keeps
+        self.live: dict[int, Any] = {}  # by the `id` of a snapshot, which the trace keeps alive
 
     # ---- what a subclass may know better ---------------------------------------------------------
 

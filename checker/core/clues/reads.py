@@ -98,8 +98,8 @@ class ReadWatch:
 def property_reads(case: Investigation) -> list[Read]:
     """Return the parts of nodes that the property reads in the violating state, the latest first.
 
-    A loop such as `all(…)` stops at the offending element, so only each expression's last read
-    counts. For an invariant all reads count, since the last step has changed one of them.
+    Only each expression's last read counts, since a loop such as `all(…)` stops at the offending
+    element. But for an invariant all reads count, since the last step changed one of them.
     """
     if (known := case.known_reads()) is not None:
         return [*known]

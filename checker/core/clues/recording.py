@@ -2,9 +2,9 @@
 
 Explanations cite these records: the outcome of a condition (a *test*), a write to the node, or a
 send. The handlers run unchanged, under `sys.settrace`. An `if` was true if the next line is in its
-body. Operands are read from the frame or from a returning call, so nothing is evaluated twice.
+body. Operands are read from the frame or from return values, so nothing is evaluated twice.
 
-A *class node* changes in place, whereas a *frozen node* returns a changed copy.
+The handlers of a *class node* write to it in place. Those of a *frozen node* return a changed copy.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class StepRecord:
     """What one node's handlers do in a step, in order."""
 
     statements: list[Statement] = field(default_factory=list)
-    writes: list[tuple[str, Statement]] = field(default_factory=list)  # by path, as in `LineWatch`
+    writes: list[tuple[str, Statement]] = field(default_factory=list)  # keyed by the path written
     sends: list[tuple[str, Any, Statement]] = field(default_factory=list)  # to, message
     # A frozen node has no writes, so this lists each new value with the statement that made it.
     values: list[tuple[Any, Statement]] = field(default_factory=list)
@@ -189,7 +189,7 @@ class Recorder(LineWatch):
             if event == "line":
                 self.begin_line(frame, activation)
             elif event == "exception":
-                activation.statement = None  # so its test has no outcome
+                activation.statement = None  # a test that raises has no outcome
             elif event == "return":
                 conclude(activation, None)
                 del self.frames[frame]
@@ -336,7 +336,10 @@ def record_node(
 
 
 def first_call(step: TraceStep, name: str, node: Any) -> HandlerCall | None:
-    """Return a frozen node's first call in a step. The states between its calls are not known."""
+    """Return a frozen node's first handler call in a step.
+
+    Later calls cannot be rerun, since the trace lacks the states between calls.
+    """
     if isinstance(step.error, HandlerError) and isinstance(step.error.source, HandlerCall):
         return step.error.source if step.error.source.name == name else None
     calls = (

@@ -1,9 +1,9 @@
 """Run a counterexample again with one change, to see whether the violation disappears.
 
-The change either forces a condition or delivers a lost message. It leads to states that the real
-model cannot reach. So these runs use a second build of the model, whose caches no search will see,
-with all purity checks on. Their budget counts steps and lines, not time, so every machine gets the
-same results.
+The change either forces a condition's outcome or delivers a lost message. It leads to states that
+the real model cannot reach, which must not enter a search's caches. So these runs use a second
+build of the model, with all checks for side effects on. Their budget counts steps and lines, not
+time, so every machine gets the same results.
 """
 
 from __future__ import annotations
@@ -136,7 +136,8 @@ class Replica:
         limit = len(self.schedule) + MAX_SETTLING
         for index in self.schedule[position:]:
             while not self.take(index, states) and not self.model.steps[index].kind.is_node_step:
-                # The move may be waiting for messages that the trace did not have.
+                # Let the nodes run: the move may be waiting for messages that the trace did not
+                # have.
                 if len(states) > limit or not self.take_each(self.node_steps, states):
                     raise Inconclusive
         starts: dict[State, int] = {}  # where each round began; a round tries every fair step
@@ -145,7 +146,7 @@ class Replica:
                 return Run(states, None)
             starts[state] = len(states) - 1
             self.take_each(self.settling_steps, states)
-        # The loop is not fair if it omits a step only because a bound forbids that step.
+        # Give up if only a bound keeps a fair step out of the loop, since the loop is then unfair.
         held_back = (k for each in states[starts[state] :] for k in self.space.pruned(each))
         if not {*self.settling_steps}.isdisjoint(held_back):
             raise Inconclusive

@@ -187,7 +187,7 @@ class Scope:
         if key is not ABSENT and is_a(holder, dict) and type(key).__hash__ is not None:
             return self.located(dict.get(holder, key, ABSENT), path, key_label(key))
         if is_a(holder, SEQUENCES) and type(key) is int and -len(holder) <= key < len(holder):
-            # An item's index changes with the list, so the path is the list's.
+            # An item's index may change, so fall back to the list's path.
             return holder[key], self.paths.get(id(holder[key]), path)
         return ABSENT, None
 

@@ -1,15 +1,15 @@
 """Check a network whose counters, such as sequence numbers, grow without bound.
 
 With ints, such a network has infinitely many states. So the search runs on a *twin* of the model,
-in which `counter` returns a symbolic `Number`. The twin renumbers each state to a *normal form*:
-counters 7 and 9 may become the same state as 3 and 5. The *resolution* says what is kept besides
-their order, such as small differences.
+in which `counter` returns a symbolic `Number`. The twin renumbers the counters in each state: 7 and
+9 may become the same state as 3 and 5. Their order is always kept. The *resolution* says what else
+is, such as small differences.
 
 The twin covers every real execution, so a property that holds there really holds. But it may have
 impossible executions too. So each counterexample is repeated with ints before it is reported, and
 no code outside the search sees a `Number`.
 
-* `detection.py` loads the rest only for a network that has counters.
+* `detection.py` imports the other modules only if a network has counters.
 * `twin.py` builds the twin, for one resolution.
 * `search.py` raises the resolution until the verdicts are certain.
 * `memoized.py` begins each search, and hands a large one to the compiled engine.

@@ -1,8 +1,9 @@
-"""Start the search of a model with renumbered counters in Python, until its queue gets long.
+"""Search a model in Python until the queue gets long, and then switch to the compiled engine.
 
-The compiled engine is faster per state, but each breadth-first level costs it as much as dozens of
-states cost here. Counters make searches deep: reaching the number 1000 takes thousands of levels.
-So the compiled engine takes over only at a wide level. A small model then never imports NumPy.
+This is for models with counters, such as sequence numbers. Their searches are deep: reaching the
+number 1000 takes thousands of breadth-first levels. The compiled engine is faster per state, but
+each level costs it as much as dozens of states cost in Python. So it pays only on wide levels. A
+small model never imports NumPy.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Confirm a counterexample that was found with renumbered counters, by repeating it with ints.
+"""Confirm a counterexample by repeating it with real ints in place of symbolic counters.
 
-The search runs on a *twin* of the model, whose symbolic counters may allow impossible paths.
+The search runs on a *twin* of the model, whose counters (such as sequence numbers) are symbolic.
+The twin has finitely many states, but may allow impossible paths.
 
 A step's index may differ between the two models, because outcomes and unordered messages are sorted
 by value. So we try the same index first, and then the other steps of the same action.

@@ -1,11 +1,11 @@
 """Search a model with unbounded counters, keeping more detail until the verdicts are certain.
 
-The search runs on a *twin* of the model, whose counters are renumbered so that the states are
-finite. The *resolution* is what it keeps of the counters besides their order, such as small
-differences. The resolution is raised in two cases:
+The search runs on a *twin* of the model, which renumbers counters (such as sequence numbers) to
+have finitely many states. It keeps their order, and some further detail, such as small differences.
+The amount of detail, the *resolution*, is raised in two cases:
 
 * An operation in the user's code needs more detail. The current search is then discarded.
-* A path of the twin cannot be repeated with ints. The other verdicts then remain valid.
+* A counterexample of the twin cannot be repeated with ints. The other verdicts remain valid.
 
 If no resolution would do (a *refusal*), a limited search with ints can still find a violation.
 """
@@ -198,7 +198,7 @@ class CounterSearch:
         )
 
     def pass_on(self, own: Findings, model: Model, findings: Findings, is_urgent: bool) -> None:
-        """While the twin is searched, copy its paths that ints confirm from `own` to `findings`."""
+        """Copy the twin's paths from `own` to `findings`, if they can be repeated with ints."""
         ledger = self.twin.ledger
         self.twin.require_exact()
         with counting(None):

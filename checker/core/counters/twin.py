@@ -1,8 +1,11 @@
 """Build a copy of a model (its *twin*) in which unbounded counters have finitely many states.
 
-In the twin, each counter is a symbolic `Number`, and is renumbered after every step. A `Ledger`
-says how much detail is kept, and records when the user's code needs more. A `Point` describes a
-number as (family, level, least value). Only numbers of one family are compared.
+In the twin, each counter, such as a sequence number, is a symbolic `Number` that is renumbered
+after every step. A `Ledger` says how much detail is kept, and records when the user's code needs
+more.
+
+A `Point` is what is known of a number: (family, level, lower bound). Only numbers of one family are
+compared.
 """
 
 from __future__ import annotations
@@ -137,8 +140,9 @@ class Twin(Review):
 def may_equal(point: Point, others: frozenset[Point]) -> bool:
     """Return whether the real value of `point` may equal that of any point in `others`.
 
-    A point gives only a lower bound, and a higher level exceeds its bound by at least as much. So
-    two points may be equal if their bounds are, or if the lower bound has the higher level.
+    A point's value is its lower bound plus an unknown excess, and a higher level has at least as
+    much excess. So two points may be equal if their bounds are, or if the point with the smaller
+    bound has the higher level.
     """
     family, level, least = point
     return any(

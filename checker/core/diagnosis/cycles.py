@@ -1,13 +1,13 @@
 """Find a repeatable cycle of steps that enlarges the state, to explain why a search does not end.
 
 A uniformly random run hardly ever repeats a sequence of steps. So after a random start, each sample
-run picks its steps by fixed priorities, or lets them take turns. If the model's control flow has
-finitely many states, the steps then become periodic, even as the data grows.
+run picks its steps by fixed priorities, or round-robin. If the model's control flow has finitely
+many states, the steps then become periodic, even as the data grows.
 
-The cycle is then *pumped*, which means executed again and again. Each repetition is a *round*. The
-model is proved infinite only if a round leaves the nodes unchanged and the queues longer, as in the
-Karp-Miller construction. A growing counter proves nothing, since it may have a distant bound. Its
-growth is only reported as observed.
+The cycle is then *pumped*: executed again and again. Each repetition is a *round*. The model is
+proved infinite only if a round leaves the nodes unchanged and the queues longer, as in the
+Karp-Miller construction. A growing counter may have a distant bound, so its growth is reported but
+proves nothing.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ RUNS_PER_BATCH = 16
 MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
 FIRST_ROUNDS = 12
-MAX_ROUNDS = 1_024  # above 1,000, which is a likely bound
+MAX_ROUNDS = 1_024  # enough to hit a limit of 1,000, which users' code may well have
 # Fewer rounds are no evidence of growth, unless the state has become too large to go on.
 MIN_ROUNDS = 100
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
@@ -55,8 +55,8 @@ STEPS_PER_SIZE_TEST = 4  # measuring the size of a state is slow
 ROUNDS_PER_SIZE_TEST = 32
 SIZE_PER_STEP = 1_000  # measuring a state of this size is charged as one step
 STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
-# CPU time is limited too, since a handler may get much slower as its node grows. A `History` with
-# many abandoned calls does.
+# CPU time is limited too, since a handler may get much slower as its node grows, for example with a
+# `History` of many abandoned calls.
 MAX_CPU_SECONDS = 10
 NUMBERING = ("connection", "lane")  # the arguments by which a step names one of several connections
 
@@ -168,8 +168,9 @@ class CycleSearch:
     def sample(self, takes_turns: bool, neglects: bool) -> Candidate | None:
         """Make one sample run. Return its growing cycle, or None if it ends or is given up.
 
-        With `neglects`, all steps of one node's connections get the lowest priority. Otherwise
-        connections would never pile up: each has its own steps, and chance would soon favor one.
+        `takes_turns` picks steps round-robin. `neglects` gives the lowest priority to all steps of
+        one node's connections, so that these can pile up. Random priorities would soon serve one of
+        them.
         """
         rng = self.rng
         rank = [rng.random() for _ in self.model.steps]  # the lowest goes first

@@ -36,7 +36,10 @@ NOTED: WeakKeyDictionary[ModelBuilder, Diagnosis] = WeakKeyDictionary()
 
 @record()
 class Diagnostician:
-    """Diagnoses the searches of one check. It skips scenarios: only a network can be infinite."""
+    """Explains the slow or stopped searches of one check, if the model is a `Network`.
+
+    Other models cannot be infinite.
+    """
 
     builder: ModelBuilder
     options: EngineOptions

@@ -53,7 +53,7 @@ def diagnose(
     max_effort = min(max_effort, diagnosis_of(system.runtime).max_effort)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
     deadline = Deadline(seconds)
-    # Sample runs keep dicts of different order apart, since merging them would need verifying.
+    # Don't merge states that differ only in dict order: that would need verifying.
     exact = replace(system, merges_dicts=False)
     try:
         # Leave queues to the sample runs below, which can prove that a queue grows forever.
@@ -61,7 +61,8 @@ def diagnose(
         if cycle is not None:
             return Diagnosis(cycle)
         budget = Budget(max(effort // 2, MIN_SAMPLE_STEPS), deadline)
-        # If the search renumbers counters, they are not the cause. So don't run them as plain ints.
+        # If the search renumbers counters, do so here too. As plain ints they would grow, and be
+        # blamed wrongly.
         network = system.network
         ledger = Ledger() if network.renumbers_counters else None
         with counting(ledger):

@@ -1,10 +1,10 @@
 """Find which queue or node attribute keeps growing, to explain why a search does not end.
 
-States are compared across *rounds*, the repetitions of a cycle of steps. An attribute is measured
-by the length of its text, and by the sum of the numbers in that text.
+States are compared across *rounds*, the repetitions of a cycle of steps. Each attribute is written
+as text. It has grown if the text is longer, or the numbers in it have a larger sum.
 
-The user's `__repr__` is never called. It may change a global variable, as that of `attrs` does,
-while a running search is watching for such changes.
+The user's `__repr__` is never called. It may change a global variable, as that of `attrs` does, and
+a running search would notice the change.
 """
 
 from __future__ import annotations

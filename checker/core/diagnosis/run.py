@@ -101,7 +101,7 @@ def with_note(
 def log_note(note: str, *, is_only_progress: bool = False) -> None:
     """Log a "still searching" note.
 
-    Runtimes must use this function too, since their own logging is hidden as the model's output.
+    A `Runtime` must use this too, since its own logging would be taken for the model's and hidden.
     With `is_only_progress`, the note is omitted wherever a progress line is shown.
     """
     LOG.warning("note: still searching: %s", note, extra={"is_only_progress": is_only_progress})

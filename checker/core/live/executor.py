@@ -92,7 +92,7 @@ class Executor:
         return False
 
     def counterparts(self, steps: Sequence[Step]) -> Sequence[int]:
-        """Return this executor's step for each step of the search's model."""
+        """Map each step of the search's model to the index of the same step in this executor."""
         return range(len(steps))
 
     def describer(self, index: int | None) -> Callable[[], str]:

@@ -1,11 +1,11 @@
 """Speed up random runs by recognizing node states that have occurred before.
 
-Runs differ mostly in how they interleave the same few thousand node states. So after each handler
-call the node is frozen into a hashable *form*, and looked up. All runs share such a *known* state,
-and the cached results of its handlers.
+Runs mostly pass through the same few thousand node states, in different orders. So after each
+handler call, a hashable snapshot of the node (its *form*) is looked up in a table. A state in that
+table is *known*: all runs share it, and the cached results of its handlers.
 
-A state keeps its mutable node object until a handler changes that object. If the state is needed
-again, a new object is rebuilt (*thawed*) from the form. If states rarely repeat, freezing stops.
+A handler changes the node object in place. If an earlier state is needed again, a new object is
+rebuilt (*thawed*) from its form. If states rarely repeat, no more snapshots are taken.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class SampledState(LiveState):
         if self.number is None:
             super().rebuild(handled)
             return
-        # Another state may own the previous `LiveNode` by now.
+        # Make a new `LiveNode`, since another state may be using the old one by now.
         live = object.__new__(LiveNode)
         vars(live).update(vars(self.live), timers=self.running, history=self.history)
         try:
@@ -127,9 +127,10 @@ class KnownObjects(LiveObjects):
         return state
 
     def shared(self, message: Any) -> Any:
-        """Return one shared object for equal messages, since reactions are cached by `id`.
+        """Return one shared object for equal messages, since results are cached by a message's
+        `id`.
 
-        The packer already shares all messages except scalars and tuples of scalars.
+        Only scalars and their tuples need this. Serialization already shares other messages.
         """
         return self.messages.setdefault(repr(message), message) if is_atomic(message) else message
 

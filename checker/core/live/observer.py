@@ -1,9 +1,9 @@
 """Evaluate a network's properties in each state of a random run, with little repeated work.
 
-A property function with a node chosen for each parameter is an *instance*. Instances that read the
-same nodes form a *group*. A group is evaluated only when one of its nodes changes, and is skipped
-if it has passed on the same node states before. A property that may have failed is a *suspect*, and
-the executor evaluates it in full.
+An *instance* is a property with a node chosen for each parameter, such as `agree(a, b)`. Instances
+that read the same nodes form a *group*. A group is evaluated only when one of its nodes changes,
+and only if it has not passed on those node states before. If an instance seems to fail, its
+property is a *suspect*, and the executor checks it in full.
 """
 
 from __future__ import annotations
@@ -196,8 +196,8 @@ class Observer:
     def require_progress(self, before: Any, state: Any, changed: Sequence[int]) -> None:
         """Raise Unobservable if steps that touch only nodes lead to the same node states twice.
 
-        Such steps may be changing nothing. The state could then be quiescent, which only a run on
-        snapshots can tell.
+        Those steps may be changing nothing, so the state may be quiescent. Only a run on snapshots
+        can tell.
         """
         count = len(self.slots)
         if before[count:] != state[count:]:
@@ -242,7 +242,7 @@ class Observer:
         return [name for name in self.quiescent if self.may_fail(name, state)]
 
     def may_fail(self, name: str, state: State) -> bool:
-        """Return whether a property fails or raises. It may not apply to this state at all."""
+        """Return whether a property fails or raises, without asking if it applies to this state."""
         try:
             return self.executor.is_flagged(name, state)
         except (RebuildModel, MemoryError):

@@ -1,8 +1,8 @@
 """Hold the state of a large network in a dict, for random runs that do not compile the network.
 
 A *slot* is one named part of the state, such as a node, a channel or a flag. Slots are not listed
-in advance: each exists as soon as a step names it. The faults that would list their slots,
-partitions and crashes within a handler, are adapted here.
+in advance: each exists as soon as a step names it. Two faults normally list all their slots:
+partitions, and crashes within a handler. This file has versions that do not.
 """
 
 from __future__ import annotations

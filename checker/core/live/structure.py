@@ -1,9 +1,8 @@
 """Find the first difference between two Python objects, at any depth.
 
-The audit compares a *live* node, run as an ordinary object, with the search's copy of it. That
-tests the search's own code for copying and comparing states, so this module does not use that code.
-It calls no user-defined `__eq__` either. If it cannot look into two objects of a C class, it counts
-them as equal.
+The audit of a search compares a *live* node, run as an ordinary object, with the search's copy of
+it. The search's code for copying and comparing states is under test, so it is not used here. Nor is
+any user-defined `__eq__`. Two objects of a C class that cannot be inspected count as equal.
 """
 
 from __future__ import annotations
@@ -132,7 +131,7 @@ def shape_of(kind: Any) -> Shape:
     is_standard = str(kind.__module__).partition(".")[0] in sys.stdlib_module_names
     # Ask the original class: a subclass that the checker has made may have a constant hash.
     has_value = vars(kind).get(TWIN_OF, kind).__hash__ not in (None, object.__hash__)
-    # The `==` of a bound method or a weak reference compares the address of another object.
+    # Exclude callables: `==` on bound methods or weak references depends on addresses.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
     cached = (name for name, member in members if is_a(member, cached_property))
     return Shape(

@@ -83,7 +83,7 @@ class Transitions:
             message = queue[0] if layout.policy.is_fifo or takes else layout.tried(queue)[0]
         layout.calls = []
         slots = state
-        if takes and layout.acting is None:  # the step may move the rest of the queue
+        if takes and layout.acting is None:  # pop first: the step may move the rest of the queue
             slots = SparseState({**state, takes: queue[1:]})
             takes = None
         try:

@@ -34,7 +34,8 @@ class Annotation:
 
     def __init__(self, parameter: Parameter, namespace: Mapping[str, Any]) -> None:
         kind = type(parameter.default)
-        # The default's type resolves a local class, and `typing` resolves TYPE_CHECKING imports.
+        # Names for evaluating annotations. The default's type may be a local class, and names from
+        # `typing` may be imported only under TYPE_CHECKING.
         self.names = ChainMap({**namespace}, vars(builtins), {kind.__name__: kind}, vars(typing))
         self.hints = self.alternatives(parameter.annotation)
 

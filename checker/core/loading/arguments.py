@@ -31,8 +31,8 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
     Only text from `--set` is converted. A value from Python is kept, but may get a warning.
     """
     value = convert(name, factory, key, given)
-    # Pass a generated graph unchanged, whatever the annotation, even if it comes back by `--set`.
-    # Don't inspect it: it may be a probe that records whether the function reads it.
+    # Pass a generated graph unchanged, even if it was given with `--set`. Don't test it against the
+    # annotation: it may be a probe that records whether the function reads it.
     if key == GRAPH and (type(given) is not ParamText or has_named_nodes(value)):
         return Argument(value)
     parameters = signature(factory).parameters

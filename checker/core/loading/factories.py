@@ -215,7 +215,7 @@ def convert(name: str, factory: Any, key: str, value: object) -> object:
         raise UsageError(f"{name} has no parameter {key!r}; {choices}")
     types = expected_types(parameters[key]) if key in parameters else set()
     if isinstance(value, ParamText):
-        # Stored files record a value that is not a literal in this form.
+        # Stored files write "<object …>" for a value that is not a literal.
         if value.startswith("<object "):
             raise UsageError(f"{key}={value} cannot be restored; pass the loaded model to replay()")
         # Without a declared type, the text "false" would silently count as true.

@@ -204,9 +204,8 @@ def sample(
 def identifying_frame(outermost: FrameType) -> FrameType:
     """Return the frame that identifies a call of user code from one sample to the next.
 
-    That is `outermost`, except in an asyncio program, where it is the frame of the checker's step.
-    Holding a coroutine's frame would delay the finalizers of its variables, which may close a
-    connection.
+    That is `outermost`. In an asyncio program it is the checker's step instead, since holding a
+    coroutine's frame would delay finalizers that may close a connection.
     """
     callers = (frame for frame, _ in walk_stack(outermost))
     return next((f for f in callers if f.f_globals.get("__name__") in STEP_MODULES), outermost)

@@ -30,7 +30,7 @@ def alternative_keywords(network: Network) -> Iterator[dict[str, Any]]:
     """
     if network.latency is not None:
         yield {"latency": None}
-        # Without time, a timer named after a peer waits for empty channels, unless it fires early.
+        # Without latency, a timer named after a peer waits for empty channels. Lift that too.
         yield {"latency": None, "early_timeouts": ALL}
     for name in FAULT_BUDGETS:
         budget = getattr(network, name)

@@ -28,7 +28,7 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
     is_explicit = net.transport == "link" and not isinstance(net.transport, DefaultTransport)
     if is_explicit and net.world == "real" and may_reconnect(net, learned):
         yield "a link returns only after both ends have noticed its failure"
-    # With a latency, durations decide when timers fire.
+    # The assumptions on timers apply only without a latency. With one, durations decide.
     if net.latency is None:
         yield from timer_assumptions(net)
     if net.may and net.at_most != ALL:

@@ -18,10 +18,11 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import JobRow
 
-GROUP_BYTES = 8 << 20  # rows read as one group; summarizing them takes several times this memory
+# Bytes read as one group. Summarizing a group takes several times this memory.
+GROUP_BYTES = 8 << 20
 GROUP_FILES = 100  # the most files in a group; each table has a large memory overhead
-# The names of covered pseudocode lines stay dictionary-encoded. As strings, they would take most of
-# the memory of a random run's row.
+# The column that lists the pseudocode lines that a run covered. It stays dictionary-encoded, since
+# as strings it would take most of a row's memory.
 LINE_NAMES = "lines.list.element"
 DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
 

@@ -1,6 +1,6 @@
-"""Records and reads the facts about a sweep's random seeds in its manifest, `sweep.json`.
+"""Records in a sweep's manifest, `sweep.json`, how many random seeds it plans and what draws them.
 
-The planned number of seeds shows whether a sweep was killed or has finished. The version of
+A sweep is a batch of runs. Fewer runs than planned show that it was killed. The version of
 Hypothesis is recorded because another version draws different runs from the same seed. Those runs
 are still valid, so a mismatch only causes a warning.
 """
@@ -49,9 +49,9 @@ def planned_seeds(manifest: Mapping[str, Any]) -> int | None:
 
 
 def stopped_note(manifest: Mapping[str, Any], runs: int, configurations: int) -> str:
-    """Return a note that `--seconds` ended the sweep before all requested runs, or else "".
+    """Return a note if `--seconds` ended the sweep before all requested runs, or else "".
 
-    The time limit lowers the manifest's `seeds`, so the request is computed from `seed_stop`.
+    The time limit lowers the manifest's `seeds`, but `seed_stop` still shows what was requested.
     """
     seeds = (manifest.get("planned") or {}).get("seed_stop", 0) - manifest["asked"].get("seed", 0)
     requested = seeds * configurations

@@ -1,10 +1,10 @@
 """Find cycles in the state graph after a search on Spark, to check that a protocol terminates.
 
-The search stores no edges. It records only the distinct *changes* that the protocol's steps make:
-the old and new value of each *slot* (a node or channel) that a step writes. A change can lie on a
-cycle only if other changes can undo it, which rules out most changes. One more scan of all states
-regenerates the edges that make the remaining changes. The Spark driver then finds the strongly
-connected components of those edges.
+The search stores no edges, only the distinct *changes* that the protocol's steps make. A change
+lists the old and new value of each *slot* (a node or channel) that a step writes. A cycle restores
+every slot, so it uses only changes that other changes can undo. That rules out most changes. One
+more scan of all states regenerates the edges that make the remaining ones. The Spark driver then
+finds the strongly connected components of those edges.
 """
 
 from __future__ import annotations
@@ -38,14 +38,13 @@ MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
 def check_cycles(search: DistributedSearch) -> Cycles:
     """Check termination: look for a fair cycle of protocol (not environment) steps."""
-    # A change is the effect of a step: (slot, old value's key, new value's key) for each slot that
-    # it writes. A cycle must undo each of its changes.
+    # A cycle must undo each of its changes, so keep only those that can be undone.
     changes = reversible_changes(search.changes.values())
     if not changes:
         return no_cycles()
-    # A state's fingerprint is the XOR of its values' hash keys, so a change flips the same bits in
-    # every state. The scan finds the edges with these changes by those bits, without building
-    # successors.
+    # A state's fingerprint is the XOR of its values' hashes. So a change flips the same fingerprint
+    # bits (its *delta*) in every state. The scan recognizes the wanted edges by their deltas,
+    # without building the successors.
     deltas = sorted(
         {reduce(xor, (before ^ after for _, before, after in change), 0) for change in changes}
     )
@@ -79,9 +78,9 @@ def check_cycles(search: DistributedSearch) -> Cycles:
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
     """Return the changes that other changes can undo, since only they can lie on a cycle.
 
-    A change lists (slot, old value, new value) for each slot that a step alters. Each triple
-    becomes an edge from the old to the new value, and all edges of a change must lie on cycles of
-    that graph.
+    A change lists (slot, old value, new value) for each slot that a step alters. Build a graph of
+    values, with an edge from the old to the new value of each triple. A change is kept only if all
+    its edges lie on cycles of that graph.
     """
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
     change_index = []
@@ -105,12 +104,10 @@ def reversible_changes(changes: Collection[Change]) -> list[Change]:
 def states_on_cycles(
     search: DistributedSearch, files: list[str], edge_count: int
 ) -> tuple[U64, I64, U64]:
-    """Return the sorted fingerprints, depths and labels of the states on cycles.
+    """Return the fingerprint, depth and label (encoded path) of each state on a cycle.
 
-    `files` are the edge lists written by the scan. Raises StoreError.
-
-    An edge holds the fingerprints of both ends, and the depth and label (encoded path) of its
-    source. `edge_count` is the number of edges in all files.
+    The states are sorted by fingerprint. `files` list `edge_count` edges in all. An edge holds the
+    fingerprints of both ends, and the depth and label of its source. Raises StoreError.
     """
     columns = ("source", "target", "label", "depth")
     no_states = np.empty(0, np.uint64), np.empty(0, np.int64), np.empty(0, np.uint64)
@@ -159,7 +156,8 @@ def load_state_vectors(
             if file is None or not len(wanted):
                 continue
             for block in read_frontier(search.folder, file):
-                # A label above all of this block's gets the position `len(block)`, hence the clamp.
+                # `searchsorted` returns `len(block)` for a label above all in this block, so the
+                # positions are clamped.
                 positions = np.searchsorted(block.labels, labels[wanted])
                 in_block = (positions < len(block)) & (
                     block.labels[np.minimum(positions, len(block) - 1)] == labels[wanted]

@@ -81,7 +81,7 @@ def open_cluster(options: SparkOptions) -> Iterator[SparkCluster]:
                     options.master, options.properties, fast_start=True, defaults=SETTINGS
                 )
             )
-            # Spark Connect hides its master, so it counts as a remote cluster.
+            # A Spark Connect session does not reveal its master URL, so assume a remote cluster.
             master = "" if is_connect(session) else str(session.sparkContext.master)
             if options.folder is None and not master.startswith("local"):
                 raise EngineSetupError(
@@ -168,9 +168,9 @@ def run_search(
 def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Unknown:
     """Check the liveness properties on the explored graph, and return the cycles that were found.
 
-    `is_exhausted` says that every reachable state was expanded. A model with a budget of moves (a
-    scenario of the bundled protocols) is checked only then. A user's network is also checked on a
-    partial graph. Returns Unknown if the driver lacks the memory.
+    A bundled protocol is checked only if `is_exhausted`, that is, if every reachable state was
+    expanded. A user's model is also checked on a partial graph. Returns Unknown if the driver lacks
+    the memory.
     """
     from .cycles import check_cycles
     from .liveness import check_on_driver, required_bytes
@@ -181,8 +181,7 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
     if search.failed is not None or search.is_at_first_violation():
         return no_cycles()
     try:
-        # The zeros are the numbers of unfair and of waiting cycles, which this check does not
-        # count.
+        # This check does not count cycles, so both counts in `Cycles` are 0.
         return Cycles(0, 0, check_on_driver(search))
     except MemoryError:
         size = f"{max(1, required_bytes(search) >> 20):,} MB"
@@ -256,7 +255,8 @@ def make_exploration(
         if prop.kind in RECURRENCE_KINDS:
             verdicts[prop.name] = Unknown(NO_RECURRENCE)
         elif prop.kind in LIVENESS_KINDS and isinstance(outcome, Unknown):
-            # The liveness check did not run, but a finite counterexample is still valid.
+            # The liveness check did not run, but a counterexample that the search found is still
+            # valid.
             if prop.name in counterexamples:
                 not_shortest |= {prop.name}  # a path into a cycle may be a shorter counterexample
             else:

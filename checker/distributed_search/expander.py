@@ -1,11 +1,11 @@
 """Compute the successors of states in one executor process of the search on Spark.
 
-The compiled engine (`checker/engines/compiled/`) computes the successors. Its set of visited states
-is not used, because only the partition that owns a successor knows whether it is new. To keep the
-shuffle small, a task remembers the fingerprints (hashes) of the states that it has sent, and does
-not send them again. That cache may forget an entry, which only costs a duplicate.
+The compiled engine (`checker/engines/compiled/`) does the work, in native functions (*kernels*).
+Each successor is then sent to the Spark partition that owns it, since only that partition knows
+whether it is new. To send less, a task caches the fingerprints (hashes) of the states that it has
+sent. The cache may forget an entry, which only costs a duplicate.
 
-The model and the engine's memoized results of steps are kept between tasks.
+The model and the memoized results of steps are kept between tasks.
 """
 
 from __future__ import annotations
@@ -37,17 +37,18 @@ from .values import ValueIdMap
 
 SENT_CACHE_BITS = range(10, 23)  # log2 of the size of a task's cache of sent fingerprints
 CHANGE_BATCH_SIZE = 1 << 12
-# An offset added to a violation's predicate number. It marks a violation in a state that proved
-# quiescent only when it was expanded, as in a user's network. Such a violation is sorted under the
-# path label of the state's last possible successor.
+# Added to a violation's predicate number if the violation is in a state that proved quiescent only
+# when it was expanded. Such a violation is filed under a successor's path, for sorting, so the last
+# step of that path must be dropped.
 AFTER_EXPANSION = 1 << 32
 
 
 class Expander:
-    """Expands blocks of states with this process's memoization tables.
+    """Computes the successors of blocks of states, with this process's memo tables.
 
     A state's *label* encodes the path to it: `parent label * number of steps + step index`. A
-    *change* is the effect of a step: (slot, key of the old value, key of the new value) per slot.
+    *change* is the effect of a step: (slot, old value's hash, new value's hash) for each state
+    variable (slot) that it writes.
     """
 
     def __init__(self, replica: Replica) -> None:
@@ -67,12 +68,13 @@ class Expander:
             self.tables.fingerprints = PortableFingerprints(replica.codec)
         self.value_ids = ValueIdMap(self.tables, replica.codec)
         self.loaded_value_files = 0  # how many of the driver's files of values have been read
-        # Marks the steps whose effects are recorded for `cycles.py`. For a user's network, none is.
+        # By step: whether its effects are recorded for `cycles.py`. Only the node steps of a
+        # bundled protocol are.
         self.is_protocol_step = np.array(
             [model.semantics.has_move_budget and step.kind.is_node_step for step in model.steps],
             np.uint8,
         )
-        # Maps a *firing*, this process's hash of a step's effect, to (change ID, change).
+        # Maps a process-local hash of a step's effect (a *firing*) to the effect's ID and content.
         self._change_by_firing: dict[int, tuple[int, Change]] = {}
         self.start_task(known_changes=(), violated=(), estimated_states=0)
 
@@ -101,8 +103,8 @@ class Expander:
         self.sent = np.zeros(1 << bits, np.uint64)  # a lossy cache of the shuffled fingerprints
         self.sent_shift = np.uint64(64 - bits)  # a fingerprint's top bits are its cache index
         self._known_changes = frozenset(known_changes)
-        # The kernel skips the step effects (*firings*) that are already recorded. Count only those
-        # that the driver has: an earlier task here may have been abandoned, and its effects lost.
+        # Tell the kernel which step effects need no recording: only those that the driver has. An
+        # earlier task here may have recorded others, but been abandoned before it reported them.
         known_firings = [
             firing
             for firing, (identifier, _) in self._change_by_firing.items()
@@ -152,7 +154,7 @@ class Expander:
         if self.model.constraints:
             prune_candidates(search, batch)
         indices, origin, new_labels = self._drop_sent_candidates(batch, labels)
-        if self.model.constraints:  # pruned steps now look like self-loops
+        if self.model.constraints:  # drop pruned steps, which now look like self-loops
             kept = search.candidates.fingerprints[indices, 0] != batch.fingerprints[origin, 0]
             indices, origin, new_labels = indices[kept], origin[kept], new_labels[kept]
         candidates = search.candidates
@@ -168,7 +170,7 @@ class Expander:
             for prop in search.violations
             if prop not in already_violated
         ]
-        # `busy` counts a state's slots that are not idle.
+        # A state is quiescent if `busy`, its number of nodes and channels with work, is 0.
         flags = np.where(new.busy == 0, kernels.QUIESCENT, 0).astype(np.uint8)
         if self.derives_quiescence:
             # In this model only expanding a state shows that it is quiescent. So check the states
@@ -197,9 +199,9 @@ class Expander:
         for index, prop in enumerate(properties):
             if prop.name in checker.violations and prop.name not in known:
                 label = int(labels[checker.violations[prop.name]])
-                # Report the violation under the label of the state's last possible successor, so
-                # that it sorts after the violations in the successors. AFTER_EXPANSION marks that
-                # last step as not part of the path. RUN properties sort after other properties.
+                # A state's own violation must sort after those in its successors. So report it
+                # under the path to the last possible successor, and add AFTER_EXPANSION to say that
+                # the last step is not real. Properties of kind RUN sort last.
                 last_step = (label + 1) * max(1, len(self.model.steps)) - 1
                 order = index + len(properties) if prop.kind is PropertyKind.RUN else index
                 yield index, last_step, AFTER_EXPANSION + order
@@ -261,8 +263,8 @@ class Expander:
         """Record how some successors differ from their parents, for cycle detection.
 
         `indices` selects the successors in `search.candidates`, and `origin` their parents in
-        `batch`. A *firing* is a hash of a step's memoized result and of the fingerprint bits that
-        the step flips. A successor is built only if this process has not seen its firing.
+        `batch`. Differences are cached by *firing*: a hash of the step's memoized result and of the
+        fingerprint bits that it flips. So a successor is built only if its firing is new.
         """
         candidates = self.search.candidates
         # By value ID: the 64-bit hash of the value, which is the same in every process.
@@ -302,8 +304,8 @@ class Expander:
         arrival = np.empty(n, np.uint16)
         suspect = np.empty(n, np.uint8)
         rows = batch.rows.astype(dtype, copy=False)
-        # The first 0 and `n` are the range of `indices` to build. The second 0 is the state ID of
-        # the batch's first row, which affects only `parent`.
+        # Build entries 0 to `n` of `indices`. The second 0 is a dummy ID for the batch's first
+        # state, and affects only `parent`.
         kernels.materialise(
             tables,
             rows,
@@ -326,10 +328,10 @@ class Expander:
         return out
 
     def edges_with_deltas(self, batch: Chunk, deltas: U64) -> tuple[U32, U64]:
-        """Return the edges from `batch` whose two fingerprints XOR to a value in `deltas`.
+        """Return the protocol steps from `batch` that may lie on a cycle, as edges.
 
-        `deltas` is sorted. Only protocol steps count. The result is the row of each edge's source,
-        and the fingerprint of its target.
+        An edge is selected if the XOR of the fingerprints of its two ends is in the sorted
+        `deltas`. The result is the row of each edge's source, and the fingerprint of its target.
         """
         self.search.expand(batch, np.ones(len(batch), np.uint8))
         candidates = self.search.candidates

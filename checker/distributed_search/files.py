@@ -45,7 +45,7 @@ CHANGE_SCHEMA = pa.schema(
     [("change", pa.uint64()), ("slot", pa.int32()), ("before", pa.uint64()), ("after", pa.uint64())]
 )
 
-# The names that `write_table` produces. No other file is ever deleted.
+# Matches the file names that `write_table` produces. Cleanup deletes no other file.
 OWN_FILE = re.compile(r"\d{5,}-(\d{3,}(-edges)?|values|changes)-[0-9a-f]{12}\.parquet")
 
 FileRef = tuple[str, int]  # path relative to the folder, size in bytes

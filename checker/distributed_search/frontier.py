@@ -186,7 +186,7 @@ class DistributedSearch:
         Only the option `first` ends a search in this way, as soon as the outcome is decided. A
         location is (depth, label, predicate index).
         """
-        # Replay the violations in discovery order, collecting the names of their properties.
+        # Go through the violations in discovery order, until they decide the outcome.
         traced = set()
         for prop in sorted(self.violations, key=self.violations.__getitem__):
             traced.add(self.model.properties[prop].name)
@@ -202,8 +202,8 @@ class DistributedSearch:
         self.bounded = not all(map(model.satisfies_constraints, model.initial_states))
         states = [model.initial_states[index] for index in self.initial]
         self.violations.update(initial_violations(model, states))
-        # Pack the states twice: first to collect their values, then with the values' new shared
-        # IDs.
+        # Pack the states once to collect their values, which get cluster-wide IDs. Then pack them
+        # again with those IDs.
         self.add_values(initial_block(self.expander, states, self.shared.counts).extra_values, 0)
         block = initial_block(self.expander, states, self.shared.counts)
         owners = partition_of(block.fingerprints, self.partitions)
@@ -283,8 +283,8 @@ class DistributedSearch:
         ]
         self.record_violations(violations, failures)
         if failures:
-            # A step raised. A sequential search would reach the failure with the least label first,
-            # unless it had already stopped at a violation.
+            # A step raised. Report the failure that a sequential search would reach first (least
+            # label), unless that search would already have stopped at a violation.
             label, kind, text = min(failures)
             if not self.is_at_first_violation():
                 self.failed = (depth, label, f"{kind}: {text}")
@@ -464,8 +464,8 @@ class DistributedSearch:
                 prop = self.model.properties[index]
                 depth, label, predicate = location
                 initial, steps = self.path(depth, label)
-                # A violation in a quiescent state is filed under the label of a successor, only to
-                # order it. That last step is not part of the path.
+                # This violation was filed under a successor of its state, only for sorting. Drop
+                # the step to that successor.
                 if predicate >= AFTER_EXPANSION:
                     steps = steps[:-1]
                 path = initial, steps
@@ -524,7 +524,7 @@ def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]
     """Return the kinds of property that can be checked in `state` without its successors.
 
     QUIESCENT properties are included only if the model declares the state idle. RUN properties also
-    require that the budget of moves and faults is spent.
+    require that the environment has no moves or faults left.
     """
     kinds = [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
     if model.is_idle(state):
@@ -545,6 +545,6 @@ def initial_block(expander: Expander, states: Sequence[State], shared_counts: li
     # A state's fingerprint is the XOR of the 64-bit keys of its values.
     fingerprints = np.bitwise_xor.reduce(tables.key.array[rows, 0], axis=1)
     labels = np.arange(len(rows), dtype=np.uint64)
-    # Only shuffled successors have flags.
+    # Flags mark the quiescent states in a shuffle. The initial states are not shuffled.
     flags = np.empty(0, np.uint8)
     return encode_block(rows, fingerprints, labels, flags, shared_counts, expander.value_ids)

@@ -116,7 +116,8 @@ class SparkCluster:
             count = edges.count()
             is_shrinking = True
             while count > max_edges and is_shrinking:
-                # The columns are renamed for the joins: a target must be some edge's source.
+                # Swap the column names, so that the joins keep an edge only if its target is some
+                # edge's source, and vice versa.
                 sources = edges.selectExpr("source as target").distinct()
                 targets = edges.selectExpr("target as source").distinct()
                 edges = (

@@ -86,7 +86,8 @@ def regenerate_edges(search: DistributedSearch, states: Chunk) -> EdgeArrays:
     recording = RecordedGraph(search.model)
     order = np.argsort(states.fingerprints[:, 0]).astype(np.int32)
     known = states.fingerprints[order, 0]
-    # An edge may leave `states` only for a pruned state or for the level that was not expanded.
+    # A successor may be missing from `states` only if the state constraint pruned it, or if the
+    # last level was never expanded.
     may_leave = search.bounded or search.levels[-1] > 0
     is_closed = True
     for first in range(0, len(states), BLOCK_STATES):

@@ -33,7 +33,7 @@ class SparkEngine(Engine):
     def running(self, builder: ModelBuilder, options: EngineOptions) -> Iterator[None]:
         """Keep one cluster open, across all restarts of the search."""
         where = spark_options(options)
-        # A search restarts if it finds that the model must be rebuilt, and that costs more on
+        # A search may find that the model needs more steps. It then restarts, which is costly on
         # Spark. So try a short local search first, unless a checkpoint already says how to build
         # the model.
         if checkpoint_file(options) is None:
@@ -53,11 +53,10 @@ class SparkEngine(Engine):
 
 
 def probe_branching(options: EngineOptions, model: Model) -> None:
-    """Explore a few states locally, and raise RebuildModel if they show that it is needed.
+    """Explore a few states locally, and raise RebuildModel if the model proves to need a rebuild.
 
-    A model is rebuilt if, for example, a step has more outcomes than the model allows for. That
-    restarts the search, which costs more on Spark. The bundled protocols are never rebuilt, so they
-    are not probed.
+    For example, a step may have more outcomes than the model allows for. Finding that on Spark
+    would cost more. The bundled protocols are never rebuilt, so they are skipped.
     """
     if not model.semantics.runs_handlers:
         return

@@ -45,8 +45,8 @@ class Replica:
     ) -> None:
         """Wrap `model`, and choose the codec that serializes its values for other processes.
 
-        The attributes `compiler` and `network` are None unless the model is a user's `Network`. If
-        that network has mutable nodes, `lowering` freezes them into snapshots, and the codec is a
+        `self.compiler` and `self.network` are None unless the model is a user's `Network`. If its
+        nodes are mutable, `self.lowering` makes immutable snapshots of them, which need a
         `SnapshotCodec`.
         """
         self.model = model
@@ -95,9 +95,9 @@ class Replica:
 
 
 def as_explored(model: Model) -> Model:
-    """Return the model as it is searched, with extra properties if it declares premises.
+    """Return the model with extra properties that detect vacuous passes, if it declares premises.
 
-    These detect vacuous passes, such as a property that holds only since its premise is never true.
+    For example, "if A then B" passes vacuously if its premise A is never true.
     """
     return vacuity.with_premises(model) if model.semantics.declares_premises else model
 
@@ -136,8 +136,8 @@ def order_key(item: object) -> str:
     """Return a key for a node's name, a move or a property that is the same in every process."""
     if isinstance(item, tuple | list):
         return json_digest([*map(order_key, item)])
-    # Use `canonical` only for functions, since it covers their captured values. For data, its
-    # result may change with pickling, and so differ between processes.
+    # `canonical` includes a function's captured values. It is unfit for data, where its result may
+    # change with pickling, and so differ between processes.
     return digest(canonical(item) if callable(item) else ValueCodec().term(item))
 
 

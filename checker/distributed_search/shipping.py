@@ -123,8 +123,8 @@ class ShippedObject(ShippedTarget):
 class ShippedSystem(ShippedTarget):
     """A packed model, with the settings that the driver has applied since loading it.
 
-    They are its parameters, its assumptions, its selected properties, and what searches have
-    `learned` about how to build it.
+    The settings are the model's parameters, assumptions and selected properties, and `learned`:
+    what earlier searches found out about how to build the model.
     """
 
     target: ShippedTarget
@@ -197,7 +197,7 @@ def ship_system(system: System) -> ShippedSystem:
             },
         )
     else:
-        # The driver's import state cannot travel. The executor sets up its own.
+        # Leave the driver's import state out of the pickle. The executor sets up its own.
         with system.imports():
             shipped = ship_object(replace(system, project=None, import_context=None), ())
         target = replace(shipped, original=system)
@@ -209,8 +209,8 @@ def is_reloadable(system: NetworkSystem, project: Project) -> bool:
     """Return whether loading the system's file again gives the same network."""
     # A parameter that is not a literal is recorded as "<object ...>", and cannot be rebuilt.
     has_objects = any(text.startswith("<object ") for text in system.params.values())
-    # The calling program may have changed the globals of a model's module that it imports too.
-    # Loading the file again would lose those changes.
+    # The calling program may itself have imported one of the model's modules, and changed its
+    # globals. Loading the file again would lose those changes.
     shared = (sys.modules.get(n) for n in project.sources if n not in project.modules)
     is_shared = any(module and project.owns(module.__name__, module) for module in shared)
     return not has_objects and not is_shared and project.matches_files()
@@ -240,7 +240,7 @@ def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedF
 
 
 def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
-    """Pickle `value`. If that fails, the error is raised only once the result is sent to Spark."""
+    """Pack a model object by pickling it. A failure is raised only when the result is sent."""
     # If pickling fails, the code cannot be hashed. A random digest then matches no earlier one.
     if find_spec("pyspark") is None:
         return ShippedObject(

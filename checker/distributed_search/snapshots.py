@@ -1,9 +1,9 @@
 """Serialize a user's mutable nodes and messages, to send them between Spark processes.
 
-`codec.py` handles immutable values, which it encodes as *terms* (nested tuples). In a state, a
-mutable object is already frozen into a *form*: nested tuples that also record which of its parts
-are shared. So the form is embedded in the term unchanged, with a hash (*digest*) that the receiver
-verifies.
+`codec.py` encodes immutable values as nested tuples, called *terms*. A state holds each mutable
+object as a frozen *form*: nested tuples that also record which parts of the object are shared. A
+form needs no further encoding, so it is sent as it is. A hash (*digest*) lets the receiver verify
+the object that it rebuilds.
 """
 
 from __future__ import annotations
@@ -80,8 +80,7 @@ class SnapshotCodec(ValueCodec):
         definitions = [each[name].definition for each in self.nodes.initial_states if name in each]
         # If no definition has the node's class, the node has changed its class. Then try them all.
         for definition in [d for d in definitions if d.kind is type(node)] or definitions:
-            # The last argument is None since the call that led to this state ran in another
-            # process.
+            # Pass None for the handler call that led here, since it ran in another process.
             state = self.nodes.table.intern(definition, node, timers, None)
             if state.digest == digest:
                 return self.merger.snapshot(state)

@@ -24,9 +24,9 @@ DEFINITIONS = (type, FunctionType, BuiltinFunctionType)
 class SymbolTable(References):
     """Maps names to the objects reachable from `root`, and to any class of an imported module.
 
-    Unlike its base class, it resolves no function that `root` does not reach, so stored bytes
-    cannot choose code to run. It imports only the listed `modules`, and only on demand, since a
-    handler may import them late too.
+    Unlike in `References`, a function must be reachable from `root`, so that stored bytes cannot
+    choose code to run. The listed `modules`, and no others, are imported on demand: a handler may
+    have imported one late, in another process.
     """
 
     def __init__(self, root: object = None, modules: Collection[str] = ()) -> None:
@@ -63,7 +63,7 @@ class SymbolTable(References):
 
 
 def is_symbol(item: Any) -> bool:
-    """Return whether `item` is compared by address, so that a copy would be another state."""
+    """Return whether `item` must be sent by name, since a copy would not compare equal to it."""
     kind: Any = type(item)
     return isinstance(item, DEFINITIONS) or kind.__eq__ is object.__eq__
 

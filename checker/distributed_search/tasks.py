@@ -5,9 +5,8 @@
 * `merge` drops the successors that were visited before, and writes the others as the next frontier.
 * `scan` finds the edges that may lie on a cycle, after the search.
 
-An `expand` task's *report*, with its counts and violations, goes through the same shuffle as its
-successors. So after a retry, the driver sees the report of exactly the attempt whose successors
-were used.
+An `expand` task also makes a *report* of its counts and violations. Spark may run a task twice, so
+the report is shuffled with the successors: both then come from the same attempt.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ SHUFFLE_SCHEMA = pa.schema(
 SHUFFLE_DDL = ", ".join(["key int", *(f"{name} binary" for name in BLOCK_COLUMNS), "report binary"])
 RESULT_SCHEMA = pa.schema([("report", pa.binary()), ("extra", pa.binary())])
 RESULT_DDL = "report binary, extra binary"
-# Spark has no unsigned integers.
+# Fingerprints and labels are stored as int64, since Spark has no unsigned integers.
 EDGE_SCHEMA = pa.schema(
     [*((name, pa.int64()) for name in ("source", "target", "label")), ("depth", pa.int32())]
 )
@@ -135,7 +134,8 @@ def expand_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
     report = Report(part=partition, violations=[], failed=None, sent=0, bytes=0)
     expander = job.expander(partition)
     if file is not None:
-        # A label encodes a state's path. Ranks within the level replace labels that would overflow.
+        # A label encodes a state's path, and grows with depth. If labels would overflow, use each
+        # state's rank in its level instead.
         ranks = label_ranks(job, partition) if job.rank_labels else None
         offset = 0
         for block in read_frontier(job.folder, file):
@@ -304,7 +304,7 @@ def result_batch(report: Report, extra_values: bytes = b"") -> pa.RecordBatch:
 
 @dataclass(frozen=True, slots=True)
 class EdgeScan:
-    """The input of `scan`, which finds the edges of protocol steps that make given changes."""
+    """The input of `scan`: the files of states, and the step effects whose edges are wanted."""
 
     job: LevelJob
     frontiers: tuple[tuple[FileRef | None, ...], ...]  # by depth and partition
@@ -349,7 +349,7 @@ def matching_edges(task: EdgeScan, expander: Expander, block: Block, depth: int)
     else:
         source, target = np.empty(0, np.uint32), np.empty(0, np.uint64)
     columns = [
-        # Spark has no unsigned integers.
+        # Fingerprints and labels are stored as int64, since Spark has no unsigned integers.
         column.view(np.int64)
         for column in (block.fingerprints[source], target, block.labels[source])
     ]

@@ -1,11 +1,11 @@
-"""Give the values in states numbers on which all processes of a search on Spark agree.
+"""Number the values that occur in states, consistently across the processes of a Spark search.
 
 A state has one value in each *slot*, such as a node or a channel, and is stored as a vector of IDs.
-Each process numbers the values with its own *local IDs*. The driver also assigns *shared IDs*,
-which number the values of a slot in the order in which it received them.
+Each process has its own *local IDs*. The driver also assigns *shared IDs*, which number each slot's
+values in order of arrival.
 
 A value gets its shared ID only after the search level that finds it, so tasks never wait for each
-other. Until then, its bytes are included in each block of states that uses it.
+other. Until then, each block of states that uses the value carries its bytes.
 """
 
 from __future__ import annotations
@@ -80,11 +80,7 @@ class SharedValues:
 
 
 class ValueIdMap:
-    """Maps between shared value IDs and this process's local IDs.
-
-    A value is the content of one slot of a state. Its *local* ID is its index in this process's
-    tables. Its *shared* ID is assigned by the driver, per slot, and is the same in every process.
-    """
+    """Maps between the driver's shared value IDs and the indices in this process's tables."""
 
     def __init__(self, tables: Tables, codec: ValueCodec) -> None:
         """Start with no shared IDs.

@@ -1,8 +1,8 @@
-"""Track which steps stay within a model's bounds, for a warning. The Python engines use this.
+"""Help the Python engines to warn of a handler whose every call exceeds the model's bounds.
 
-The checker warns if every call of some handler leads beyond the bounds, such as the state
-constraint. A `CutOffs` object lists the steps that are still in doubt, as *awaited*. The search
-reports when one of them stays within the bounds.
+A bound, such as the state constraint, makes the search drop a step's successor. A `CutOffs` object
+lists the steps that may deserve the warning, as *awaited*. This module tells it when an awaited
+step stays within the bounds.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ class Admissions:
         target_by_step = dict(zip(steps, targets, strict=True))
         for index in self.cut_offs.awaited_steps(model):
             step = model.steps[index]
-            # A step with `needs_effect` has no edge if it changes nothing, but still stays in
-            # bounds.
+            # Skip a pruned or disabled step. A step with `needs_effect` may lack an edge only
+            # because it changed nothing, so it is not skipped for that.
             has_edge = index in target_by_step
             if target_by_step.get(index) == PRUNED or not (has_edge or step.needs_effect):
                 continue

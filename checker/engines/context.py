@@ -68,7 +68,7 @@ class SearchContext(NamedTuple):
     """The caches, reductions and listeners that a check gives a search. All are optional."""
 
     findings: Findings = NO_FINDINGS  # receives counterexamples as they are found
-    # Keeps memo tables and suspended searches, also if the model is rebuilt with only more steps.
+    # Keeps memo tables and suspended searches. They survive a rebuild that only adds steps.
     cache: Cache = NO_CACHE
     # Receives the Python engine's search, so that its memo tables can be tested afterwards.
     for_audit: Cache = NO_CACHE

@@ -26,18 +26,20 @@ from .context import SearchContext
 from .memoized.engine import MemoizedSearch
 
 LOG = logging.getLogger("roamcheck")
-# The compiled engine imports NumPy and has a fixed cost per BFS level, so it pays only if many
-# states are left and the levels are wide. A long queue of unexpanded states indicates both. The
-# more states a search has found, the shorter a queue suffices.
+# Hand over once (states found) * (states still to expand) reaches this number. The compiled engine
+# imports NumPy and has a fixed cost per BFS level, so it pays only if many states are left and the
+# levels are wide. A long queue indicates both.
 MIN_STATES_TIMES_QUEUE = 400_000_000
-# A state counts this many times if the search must record its edges or apply symmetry to it. The
-# Python engine has no native code for either.
+# In the hand-over rule, a state counts this many times if the search records its edges or applies
+# symmetry, since both are slow in Python.
 SLOW_STATE_WEIGHT = 8
-# Each new value or step evaluation costs the compiled engine extra time: as much as that engine
-# saves on this many states.
+# The compiled engine's extra cost for each new value or step evaluation. Its unit is the time that
+# this engine saves on one state.
 STATES_PER_TABLE_ENTRY = 5
-STATES_PER_LEVEL = 200  # the fixed cost of one compiled BFS level, in states saved
-MAX_DISCOUNTED_STATES = 1_000_000  # caps these costs: more states take too much memory in Python
+STATES_PER_LEVEL = 200  # the fixed cost of one compiled BFS level, in the same unit
+# Caps the sum of these costs, so that a large search hands over before it takes too much memory in
+# Python.
+MAX_DISCOUNTED_STATES = 1_000_000
 DECISION_INTERVAL = 1_000  # the number of states between two decisions
 MIN_COMPILED_LEVELS = 100  # the compiled engine runs this many further levels before handing back
 # If more than LONG_QUEUE_RATIO of all states are unexpanded, the model is probably much larger.
@@ -69,9 +71,9 @@ def queue_length(search: MemoizedSearch) -> int:
 
 
 def hand_over() -> int | None:
-    """Ask for a hand-over by returning None, unless the compiled engine is not built.
+    """Return None, which tells the search to hand over to the compiled engine.
 
-    In that case, return `sys.maxsize` as the next milestone, which keeps the search in Python.
+    If that engine is not built, return `sys.maxsize`: a milestone that is never reached.
     """
     if native.is_built():
         return None

@@ -105,8 +105,8 @@ class Checkpoint(Manifest):
                 )
         search.initial = manifest["initial"]
         search.levels = manifest["levels"]
-        # The memo tables are not saved, so the reaction ids stored with the edges are now
-        # meaningless.
+        # Each edge holds an index into the memo tables. Those tables are not saved, so the indices
+        # are now meaningless.
         search.has_edge_reactions = False
         # The edges of the states that partial-order reduction later expanded in full.
         search.reexpanded = [
@@ -181,8 +181,8 @@ def restore_states(
     for depth, (lo, hi) in enumerate(pairwise([*search.levels[1:], states]), 1):
         before = level
         search.frontier = []
-        # The parents may lie before the previous level, if partial-order reduction has expanded old
-        # states in full (the cycle proviso). Rebuild those parents first.
+        # To break a cycle, partial-order reduction may have expanded old states again. This level's
+        # parents then lie before the previous level, and must be rebuilt first.
         if lo < hi and int(search.parent.read(lo, lo + 1)[0]) < search.levels[depth - 1]:
             parent_ids = np.unique(search.parent.read(lo, hi))
             restore_children(search, rebuild(search, parent_ids), parent_ids, lo, hi)
@@ -198,7 +198,7 @@ def restore_states(
                 if observe is not None:
                     frontier = states - search.levels[-1]
                     observe(search.progress(frontier, depth, monotonic()))
-        # Some states of this level have no parent in the previous one.
+        # The log is damaged if some states of this level have no parent in the previous one.
         if lo < hi and not before and search.states < hi:
             raise ReconstructionError
         level = search.frontier
@@ -229,7 +229,8 @@ def restore_children(
 def mark_visited(search: BatchExpander, states: Chunk) -> None:
     """Insert states into the visited set. Raises ReconstructionError on a duplicate."""
     n = len(states)
-    # The visited set accepts only candidates (successors of rows), so give each state its own row.
+    # The visited set inserts only successors, so pass each state as the only successor of a dummy
+    # parent.
     candidates = search.reserve_candidates(n, ranges=1, per_row=1)
     candidates.fingerprints[:n] = states.fingerprints
     candidates.start[:n] = np.arange(n)

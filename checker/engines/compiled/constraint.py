@@ -33,8 +33,8 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 
     reactions = candidates.reaction.take(indices)
     outcomes = table.outcomes.array.take(reactions)
-    # A new reaction is UNDECIDED, and one successor suffices to classify it. If its class is
-    # VARIES, the outcome depends on the rest of the state, so every successor must be tested.
+    # An UNDECIDED reaction has the same outcome in every state, so test one successor. With VARIES,
+    # the outcome depends on the rest of the state, so test every successor.
     if len(undecided := np.flatnonzero(outcomes == UNDECIDED)):
         distinct, first = np.unique(reactions[undecided], return_index=True)
         table.decide(distinct, successors(undecided[first]))
@@ -52,17 +52,17 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     if len(outside) and search.quiescence is not None:
         search.quiescence.bounded = True
         candidates.outside.append((origin[outside], indices[outside]))
-    # With its parent's fingerprint, a successor counts as already visited.
+    # Give each dropped successor its parent's fingerprint, so that it counts as visited.
     candidates.fingerprints[indices[outside]] = batch.fingerprints[origin[outside]]
 
 
 def report_admitted(
     search: BatchExpander, cut_offs: CutOffs, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Tell `cut_offs` which of its `awaited_steps` have led to a state within the constraint.
+    """Report to `cut_offs` the steps that have led to a state within the constraint.
 
-    `cut_offs` finds the handlers whose every call leaves the constraint. Each memoized effect of a
-    step is reported once. `indices` are the successors that stay within the constraint, and
+    `cut_offs` finds the handlers whose every call leaves the constraint. Only its `awaited_steps`
+    are reported, once per memoized effect. `indices` are the successors within the constraint, and
     `origin` their parents' rows in `batch`.
     """
     model = search.model

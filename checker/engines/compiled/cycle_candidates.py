@@ -40,8 +40,8 @@ VALUE_MASK = (1 << VALUE_BITS) - 1
 class SlotChanges(NamedTuple):
     """Parallel arrays that list how reactions change the values of slots.
 
-    A *change* is what one reaction, its `owner`, does to one slot. It has a *transition* for each
-    (old value, new value) pair that it can cause.
+    A *change* is what one reaction (the `owner`) does to one slot. Each (old value, new value) pair
+    that the change can cause is a *transition*, and has an entry in `source` and `target`.
     """
 
     owner: I64  # [change]
@@ -145,9 +145,9 @@ def receive_transitions(
 ) -> list[I64]:
     """Return how receiving a message changes channels, as rows (change, old value, new value).
 
-    `taken` lists (change, message) pairs. Each applies to every channel value that starts with the
-    message. `both` lists the receives that also append to the same channel, with the trie node that
-    memoizes the append.
+    `taken` lists (number of the change, message). Each applies to every channel content that starts
+    with the message. `both` lists the receives that also append to the same channel, each with the
+    trie node that maps the channel's contents before the append to those after it.
     """
     head = tables.head.array[: len(tables.values)]
     tail = tables.tail.array
@@ -206,7 +206,8 @@ def candidate_edges(search: StateGraph) -> EdgeList | None:
     if search.reversible_cache is None or search.reversible_cache[0] != table_size:
         search.reversible_cache = table_size, reversible_reactions(search)
     reversible = search.reversible_cache[1]
-    # An edge stores its reaction in 16 bits, so all higher ids share the value UNKNOWN_REACTION.
+    # An edge stores its reaction in 16 bits, and all higher ids as UNKNOWN_REACTION. So that id is
+    # wanted if any of the higher ones is.
     wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
     wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
     wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
@@ -242,7 +243,8 @@ def reversible_reactions(search: StateGraph) -> Mask:
         is_relevant = np.ones(len(search.model.steps), bool)
     changes = slot_changes(tables, is_relevant)
     can_be_undone = reversible_owners(changes, len(tables.reactions.items), len(tables.values))
-    # Reactions of irrelevant steps have no entries in `changes`, so they would pass vacuously.
+    # A step that is not `is_relevant` has no entries in `changes`, so its reactions would wrongly
+    # look reversible. Exclude them.
     relevant = [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
     reversible = np.zeros_like(can_be_undone)
     reversible[relevant] = can_be_undone[relevant]

@@ -1,9 +1,10 @@
 """Check the compiled engine's shortcuts against direct execution of every step (`--debug`).
 
-The engine memoizes each step's effect by the *slots* (parts of the state) that the step declares in
-its *footprint*. These tables are wrong if the step depends on anything else. A model may also give
-*hints* for partial-order reduction, and a wrong hint makes the reduction unsound. So in every
-state, both are compared with `fire`, the function that defines what a step does.
+A step declares the *slots* (parts of the state) that it accesses, as its *footprint*. The engine
+memoizes the step's effect by those slots, which is wrong if the step depends on anything else. A
+model may also give *hints* for partial-order reduction, and a wrong hint makes the reduction
+unsound. So in every state, the memo tables and the hints are compared with `fire`, which defines
+what a step does.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
         return None
     hints = model.hints
     key = (step.action, step.arguments)
-    # This hint claims that one slot's value selects a part of the static footprint.
+    # This hint claims that, given one slot's value, the step needs only part of its footprint.
     if key in hints.dynamic_footprints:
         slot, select_footprint = hints.dynamic_footprints[key]
         footprint = select_footprint(state[slot])

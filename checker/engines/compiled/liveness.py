@@ -48,8 +48,8 @@ def check_expanded(
 class CycleWatch:
     """A callback that checks liveness on the first states, while the search is still running.
 
-    The search calls it between two batches of states. Each such check is a *look*, and
-    `EarlyCycleSearch` decides when one is due.
+    The search calls it between two batches of states. `EarlyCycleSearch` decides when a check is
+    due.
     """
 
     def __init__(self, search: CompiledSearch, model: Model) -> None:

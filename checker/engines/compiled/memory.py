@@ -59,7 +59,7 @@ class MemoryManager:
         self.limit = limit
         self.batch = BATCH_ROWS * workers  # states expanded at a time
         self.baseline = 0  # bytes resident before the search
-        self.is_disk_full = False  # a write failed, so the edges stay in memory
+        self.is_disk_full = False  # set by a failed write; the edges then stay in memory
         self.movable = 0  # bytes in memory that can move to files, as of the last batch
         self.pinned = 0  # all other bytes: interned values, memoized steps and the interpreter
         if limit is None:
@@ -140,7 +140,7 @@ class MemoryManager:
                 SpilledChunk(chunk, file) if isinstance(chunk, Chunk) else chunk
                 for chunk in search.frontier
             ]
-        # A negative `budget` is now the excess that remains to be freed.
+        # If `budget` is still negative, that many more bytes must be freed.
         for shard in reversed(search.visited.shards):
             if budget >= 0:
                 break

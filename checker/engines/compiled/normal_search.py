@@ -1,10 +1,12 @@
 """A variant of the compiled search in which states that behave alike count as one.
 
 States may differ only in ways that do not matter, such as the size of their sequence numbers. A
-`NormalForm` (`checker/engines/normal_form.py`) maps them all to one state. Its *rules* rewrite the
-values in a state, depending on *marks*: flags of each value, such as "holds the number 3". It may
-also identify states that differ by a *renaming* of nodes. This module caches each value's marks and
-rewrites in arrays, so that native code can normalise whole batches of states.
+`NormalForm` (`checker/engines/normal_form.py`) maps them all to one state. It flags each value of a
+state with *marks*, such as "holds the number 3". The marks decide which of its *rules* rewrite the
+values. It may also merge states that differ by a *renaming* of nodes.
+
+This module caches marks and rewrites in arrays, so that native code can normalise whole batches of
+states.
 """
 
 from __future__ import annotations
@@ -35,8 +37,8 @@ from .workers import Workers
 class NormalTables:
     """Arrays that cache each distinct value's marks, rewrites, hash keys and load.
 
-    A *load* is a number. A state gets the mark LOADED if its values' loads sum to `form.limit` or
-    more.
+    `form.load` gives each value a number, its *load*. A state gets the mark LOADED if its values'
+    loads sum to `form.limit` or more.
     """
 
     def __init__(self, tables: Tables, form: NormalForm, threads: Workers) -> None:
@@ -75,8 +77,8 @@ class NormalTables:
         self.load[new] = [*map(form.load, slots, values)]
         self.is_marked[new] = self.marks[new].any(axis=1) | (self.load[new] > 0)
         self.rewritten[new] = kernels.NOT_REWRITTEN
-        # Without renamings, use the ordinary keys, since the check for cycles computes fingerprints
-        # with them too.
+        # If nodes are never renamed, use the engine's usual hash keys. The cycle check computes
+        # fingerprints from those, and they must match.
         if form.renamings == 1:
             self.keys[new] = self.tables.key.array[new]
         else:
@@ -153,12 +155,12 @@ class NormalSearch(CompiledSearch):
         super().__init__(replace(model, initial_states=initial_states), **keywords)
         self.normal = NormalTables(self.tables, form, self.threads)
         self.has_rules = bool(form.rules) or form.renamings > 1
-        # Turn off the shortcut of `cycle_candidates`, which assumes that only steps change values.
-        # It would miss a cycle on which a step raises a number and a rule lowers it.
+        # Turn off `cycle_candidates`, which skips edges that no step can undo. It would miss a
+        # cycle on which a step raises a number and a rule lowers it.
         self.has_edge_reactions = False
 
     def row_type(self) -> DTypeLike:
-        return np.uint32  # a rule may intern values after a batch has been built
+        return np.uint32  # rewriting a built batch may create ids beyond 16 bits
 
     def _distinct_initial_states(self) -> Chunk:
         states = super()._distinct_initial_states()

@@ -1,16 +1,16 @@
 """Drive a compiled search with partial-order reduction, which skips equivalent orders of steps.
 
-Before the search, a sample decides whether to reduce, since reduction doubles the cost of expanding
-a state. It prunes almost nothing if many messages go to a few nodes, where their order matters.
-That happens when every node may move.
+Reduction doubles the cost of expanding a state, so a sample first tests whether it pays. It prunes
+almost nothing if many messages go to a few nodes, since their order then matters. That happens when
+every node may move.
 
-During the search, every cycle of the reduced graph must contain a *fully expanded* state, in which
-no step was skipped. Otherwise a step could be postponed forever. This rule is the *cycle proviso*.
-So in each strongly connected component (SCC) of the other states, one state is expanded fully, and
-the search continues until no such SCC remains.
+A step could be skipped forever around a cycle. So every cycle must contain a *fully expanded*
+state, in which no step was skipped (the *cycle proviso*). The search looks for strongly connected
+components (SCCs) among the states with skipped steps. It fully expands one state in each, and
+repeats until none remains.
 
-Afterwards, a small unreduced search shortens the counterexamples to invariants, since the reduction
-preserves shortest paths only to states without enabled steps.
+The reduction preserves shortest paths only to states without enabled steps. So a small unreduced
+search finally shortens the counterexamples to invariants.
 """
 
 from __future__ import annotations
@@ -114,7 +114,8 @@ def shorten(
             if is_exhausted:
                 break
     shortest = {sought[prop]: search.counterexample(prop) for prop in search.violations}
-    # Invariants are checked on discovery, so only fully discovered levels rule out a shorter path.
+    # If the search found no violation, it has ruled out shorter paths only as deep as its complete
+    # levels.
     unproved = {
         name
         for name in sought.values()
@@ -131,7 +132,8 @@ def explore_next_level(search: CompiledSearch) -> bool:
     try:
         search.run(observe=None)
     except StopSearch:
-        # If the state limit was not hit and no step failed, only the depth limit was reached.
+        # The search stopped. Unless the state limit or a failed step caused that, it has merely
+        # reached `max_depth`.
         if search.states < MAX_SHORTENING_STATES and search.failed is None:
             return False
         raise

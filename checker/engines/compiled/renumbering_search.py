@@ -1,16 +1,15 @@
-"""A variant of the compiled search that renumbers the counters in each state, to keep it finite.
+"""A variant of the compiled search that renumbers counters, so that the states are finitely many.
 
 A `Renumbering` (`checker/engines/normal_form.py`) maps the numbers in a state to a *normal form*,
 which may forget how far apart two numbers are. A step that brings them closer then has several
-successors: the numbers are still far apart, or no longer.
+successors: they may or may not still be far apart.
 
 Native code finds one successor, a *candidate*, for each enabled step. Most candidates have the same
-numbers as their parent, and so are already normal. Any other candidate is replaced by one for each
-of its normal forms.
+numbers as their parent, and so are already normal. Any other is replaced by all its normal forms.
 
-Since a step no longer determines its successor, each state also records its *choice*: the mapping
-of numbers that produced it. A counterexample still lists only steps, because it is replayed with
-the exact numbers.
+A step thus no longer determines its successor, so each state also records the *mapping* of old to
+new numbers that produced it. A counterexample needs no mappings, because it is replayed with the
+exact numbers.
 """
 
 from __future__ import annotations
@@ -147,7 +146,7 @@ class RenumberingSearch(NormalSearch):
     def repeat_candidates(
         self, rows: int, origin: Integers, indices: Integers, copies: Integers
     ) -> Integers:
-        """Repeat candidate `indices[i]` `copies[i]` times, and return each first copy's index."""
+        """Make `copies[i]` copies of each successor `indices[i]`; return where each run starts."""
         old = self.candidates
         ranges = self.split(rows)
         size = np.bincount(origin, copies, rows).astype(np.int64)

@@ -102,8 +102,8 @@ class StateGraph:
         # ids are unavailable after resuming, because a checkpoint does not save the memo tables.
         self.edge_reactions = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)
         self.has_edge_reactions = True
-        # Caches which memoized effects may lie on a cycle, with the sizes of the memo tables for
-        # which that was computed.
+        # (sizes of the memo tables, mask of the step effects that may lie on a cycle). The mask is
+        # valid until the tables grow.
         self.reversible_cache: tuple[tuple[int, int], Mask] | None = None
         # The edges (sources, targets) of the states that partial-order reduction had to expand
         # again with all steps, because they lay on a cycle.
@@ -122,7 +122,7 @@ class StateGraph:
         self.quiescence: QuiescenceChecker | None = None  # None if the model declares quiescence
 
     def is_outcome_decided(self) -> bool:
-        """Return whether the violations and reached goals so far end a search with `first` set."""
+        """Return whether the violations and reached goals found so far suffice to stop early."""
         traced = {self.model.properties[prop].name for prop in self.violations}
         if self.quiescence is None:
             return is_outcome_decided(self.model, traced)
@@ -232,7 +232,7 @@ class StateGraph:
         assert self.failed is not None
         i, step = self.failed
         initial, steps = self.path(i)
-        # Fall back on the recorded error: fingerprinting a value can fail where `fire` does not.
+        # Use the recorded error if the replay succeeds, as it does if only hashing a value failed.
         cause = self.tables.causes[step]
         try:
             fire(self.model, self.model.steps[step], self.vector(i))

@@ -31,7 +31,7 @@ from .storage.store import Chunk
 
 
 class Cycles(NamedTuple):
-    """The result of a termination check, with the SCC counts that `classify_cycles` defines."""
+    """The result of a termination check, with the numbers of unfair and of waiting SCCs."""
 
     unfair: int
     waiting: int
@@ -65,12 +65,11 @@ def check_termination(search: BatchExpander) -> Cycles:
 def classify_cycles(
     search: BatchExpander, states: Chunk, depth: Callable[[int], int], path: Callable[[int], Path]
 ) -> Cycles:
-    """Check termination on the SCCs among `states`, and count the unfair and waiting ones.
+    """Check termination on the strongly connected components (SCCs) among `states`.
 
-    An *unfair* SCC starves pending work after the environment has used up its budget of moves. A
-    *waiting* SCC is fair, but the environment has moves left and none is enabled.
-
-    `depth` and `path` take an index into `states`.
+    Two kinds of SCC are also counted. An *unfair* one never handles some pending work, after the
+    environment has made all its moves. A *waiting* one is fair, but the environment has moves left
+    and none is enabled. `depth` and `path` take an index into `states`.
     """
     model = search.model
     is_spent = budget_spent(search, states.rows)
@@ -105,11 +104,11 @@ def classify_cycles(
 
 
 def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tuple[I32, EdgeArrays]:
-    """Build the graph among `states`, and return the source of each edge and the graph.
+    """Return each edge's source, and the graph among `states`, numbered by their index there.
 
-    States are numbered by their index in `states`. Every enabled step has an edge, because fairness
-    depends on what is enabled. Its target is -1 unless it is a protocol step to one of `states`
-    with the same `is_spent` (whether the environment has no moves left).
+    Every enabled step has an edge, because fairness depends on what is enabled. Its target is -1
+    unless it is a protocol step to one of `states`, and both ends agree on `is_spent` (whether the
+    environment has no moves left).
     """
     is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     keys = sort_keys(states.fingerprints)
@@ -123,7 +122,7 @@ def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tupl
         source = (lo + row).astype(np.int32)
         step = search.candidates.step[indices]
         wanted = sort_keys(search.candidates.fingerprints[indices])
-        # Binary searches in ascending order stay in the cache, which more than repays the sort.
+        # Sort first: ascending binary searches use the CPU cache so well that it saves time.
         ascending = np.argsort(wanted)
         rank = np.empty(len(wanted), np.int64)
         # A successor that is not among `states` gets a wrong rank, which `is_inside` detects.

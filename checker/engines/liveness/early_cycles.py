@@ -1,13 +1,12 @@
 """Look for liveness violations while a search is still running, since it may never end.
 
-A *look* checks the liveness properties on the first n states, all of which have been expanded.
-Every step that is enabled in them has an edge, even if it leads to a later state. So a cycle that
-is fair among these states is fair in the whole graph. A look that finds nothing proves nothing, and
-is not recorded.
+A *look* checks the liveness properties on the first n states, all of which have been expanded. All
+steps enabled in them are known, so a cycle that is fair among them is fair in the whole graph. A
+look that finds nothing proves nothing, and is not recorded.
 
-Each look covers twice as many states as the previous look, so all together cost twice the last.
-Most looks are scheduled by CPU time, which varies between machines. Their counterexamples are
-therefore provisional: those of the search's final result, which is the same everywhere, replace
+Each look covers twice as many states as the one before, so all looks together cost twice as much as
+the last. Most are scheduled by CPU time, so what they find varies between machines. Their
+counterexamples are therefore provisional, and the search's final, reproducible result replaces
 them.
 """
 
@@ -28,8 +27,8 @@ from .properties import LIVENESS, ExploredGraph, check_liveness
 
 GraphOf: TypeAlias = Callable[[int], ExploredGraph]  # maps n to the graph of the first n states
 FIRST_LOOK_STATES = 64
-# From LONG_SEARCH_STATES expanded states on, a search looks at the first 1/LAG of them, however
-# much CPU time that takes.
+# After LONG_SEARCH_STATES expanded states, a look is due regardless of CPU time if it covers at
+# most 1/LAG of them.
 LONG_SEARCH_STATES = 10_000
 LAG = 32
 QUIET_CPU_SECONDS = 0.5  # no look is scheduled by CPU time before a check has run this long
@@ -48,8 +47,8 @@ class EarlyCycleSearch:
         """
         self.findings = findings
         self.first = first
-        # Take no looks if the model has a budget of moves. Such a model need not terminate until
-        # its last move is made, and judging that needs the whole graph.
+        # Take no looks if the environment has a limited number of moves. Termination is then
+        # required only after the last move, and judging that needs the whole graph.
         is_wanted = (first or findings is not NO_FINDINGS) and not model.semantics.has_move_budget
         self.sought = {p.name for p in model.properties if p.kind in LIVENESS and is_wanted}
         self.found: set[str] = set()

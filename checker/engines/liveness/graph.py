@@ -3,10 +3,10 @@
 Those parts are strongly connected components (SCCs). Steps are grouped into *fairness classes*,
 such as the deliveries on one channel. Two rules apply:
 
-* Weak fairness: a class that is always enabled must be taken. One test per SCC suffices: if the
-  cycle through all its edges starves a class, so does every other cycle in it.
-* Fair loss: a cycle that loses a message must also deliver it. So the loss of a message that the
-  SCC never delivers is removed, and the SCCs of the remaining edges are tested in turn.
+* Weak fairness: a class that is always enabled must be taken. If an SCC has no edge of a class that
+  all its states enable, none of its cycles is fair.
+* Fair loss: a cycle that loses a message must also deliver it. So an edge is removed if it loses a
+  message that its SCC never delivers. The remaining edges form new SCCs, which are tested in turn.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Find a shortest counterexample to a liveness property: a path, then a cycle that repeats.
 
-This is a *lasso*, and its path is the *stem*. The cycle must be fair. Steps are grouped into
-*fairness classes*. Weak fairness requires the cycle to take each class that is enabled in all its
-states. Fair loss requires it to deliver each message that it loses.
+This is a *lasso*, and its path is the *stem*. The cycle must be fair in two ways. It must take each
+*fairness class* (a group of steps) that is enabled in all its states: *weak fairness*. And it must
+deliver each message that it loses: *fair loss*.
 
-The exact search is breadth first over pairs of a state and the classes still to be taken. That is
-exponential at worst, so it has a work limit. If it exceeds the limit, or its cycle breaks fair
-loss, a greedy cycle is used. The lasso is then marked as not known to be the shortest.
+An exact search finds the shortest weakly fair cycle. It is exponential at worst, so it has a work
+limit. If it exceeds the limit, or its cycle breaks fair loss, a greedily built cycle is used
+instead. The lasso is then marked as possibly not the shortest.
 """
 
 from __future__ import annotations
@@ -68,8 +68,8 @@ def shortest_lasso(
         return best
     search = CycleSearch(region)
     shortest = min(bound, best.length)  # of all weakly fair lassos seen
-    # A lasso is shortest if it enters its cycle at the nearest state. So each state is tried as
-    # the start, nearest first, and is then removed from the search.
+    # A lasso is shortest if it enters its cycle at the state with the shortest stem. So try the
+    # states in that order, and remove each once its cycles have been searched.
     for depth, start in sorted((distance(state), state) for scc in near.values() for state in scc):
         if depth + 1 >= bound:
             break
@@ -173,8 +173,9 @@ class CycleSearch:
         for state in states:
             self.out_degree[state] = len(self.successors[state])
             self.in_degree[state] = len(self.predecessors[state])
-        # A cycle must take any class that is enabled in all these states. The distance to one of
-        # its edges and back thus bounds a cycle's length, which rules out most starts cheaply.
+        # A fair cycle must take each class that is enabled in all these states. So it is at least
+        # as long as the round trip through an edge of that class. This cheaply rules out most start
+        # states.
         for required in frozenset.intersection(*(self.pending[state] for state in states)):
             pairs = [(s, e.target) for s in states for e in self.edges[s] if e.taken == required]
             there = distances((source for source, _ in pairs), self.predecessors)

@@ -1,13 +1,12 @@
 """Find the fair cycles of a large state graph with NumPy, for checking liveness properties.
 
-A liveness property is violated only by a fair execution. So the check looks for fair SCCs (strongly
-connected components): those in which a cycle can take every fairness class that stays enabled. A
-*fairness class* is a group of steps, such as the deliveries on one channel.
+Only a fair execution can violate a liveness property. Steps are grouped into *fairness classes*,
+such as the deliveries on one channel. A fair cycle must take every class that stays enabled. The
+check looks for the strongly connected components (SCCs) that contain such a cycle.
 
 The algorithms are those of `checker/engines/liveness/graph.py`, applied to all SCCs at once. A set
-of states is a boolean mask. A set of edges is two parallel arrays, `source` and `edges`, sorted by
-source. The classes of all states or SCCs are kept in one sorted array of integers, each of which
-packs an id with a class (see `pairs`).
+of states is a boolean mask. A set of edges is two parallel arrays, sorted by source: `source` has
+their states and `edges` their indices.
 """
 
 from __future__ import annotations
@@ -75,7 +74,7 @@ class ArrayGraph(ExploredGraph):
         self.states = np.ones(len(rows), bool)  # the set of all states
         self.terminal = edges.without_steps(np.array([s.kind.is_fair for s in model.steps], bool))
         self.scc_ids = edges.cyclic_sccs()  # by state; -1 if it is on no cycle
-        # The last entry stands for all states outside the graph.
+        # Drop the last entry of `scc_ids`, which stands for all states outside the graph.
         self.cyclic = self.scc_ids[:-1] >= 0
 
     def mask(self, states: Integers | slice) -> Mask:
@@ -229,12 +228,12 @@ class ArrayGraph(ExploredGraph):
     def apply_fairness(
         self, scc_ids: Integers, source: Integers, edges: Integers
     ) -> tuple[Integers, Integers, Mask]:
-        """Filter edges by fairness, and return the remaining (source, edges) and a mask over them.
+        """Drop the edges of unfair SCCs, and mark the unfair losses among the remaining edges.
 
-        An SCC's edges are dropped if it never takes a class that is enabled in all its states (weak
-        fairness). The mask is false for each edge that loses a message which its SCC never
-        delivers. The given `edges` lie within SCCs, `source` has the state that each leaves, and
-        `scc_ids` each state's SCC.
+        An SCC is unfair if it never takes a class that is enabled in all its states. Returns the
+        remaining (source, edges), and a mask that is false where an edge loses a message that its
+        SCC never delivers. The given `edges` lie within SCCs, and leave the states `source`.
+        `scc_ids` has each state's SCC.
         """
         fair = self.is_fair[self.edges.step[edges]]
         # `taken`, `always`, `starved` and `lost` hold pairs of an SCC and a class, each packed into
@@ -261,7 +260,8 @@ class ArrayGraph(ExploredGraph):
         fair = self.is_fair[self.edges.step[edges]]
         by_state = distinct(pairs(source[fair], self.label(source[fair], edges[fair])))
         by_scc = np.sort(pairs(scc_ids[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
-        # A pair occurs once for each state that enables the class; compare with the SCC's size.
+        # A pair occurs once for each state that enables the class. So the class is always enabled
+        # if that count equals the SCC's size.
         bounds = run_bounds(by_scc)
         enabled = by_scc[bounds[:-1]]
         is_always: Mask = np.diff(bounds) == np.bincount(scc_ids[states])[enabled >> CLASS_BITS]

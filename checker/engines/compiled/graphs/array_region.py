@@ -72,8 +72,8 @@ class ArrayRegion:
         # `unseen` is the `rank` of a state not yet reached. It exceeds the position of any edge.
         unseen = len(self.inside)
         level = np.array([start])
-        # By state: the position of the first edge that reaches it, among the edges of one level.
-        # Choosing that edge orders each level as the queue of `lasso.path_to` would.
+        # By state: the position, within its BFS level, of the first edge that reaches the state.
+        # Using that edge gives the same path as `lasso.path_to`.
         rank = np.full(graph.count, unseen)
         rank[start] = 0
         arrival = np.empty(graph.count, np.int64)  # by state: the edge that first reached it
@@ -99,9 +99,9 @@ class ArrayRegion:
     def meets(self, edges: Integers, goal: Goal, wanted: Mask) -> Mask:
         """Return a mask of the `edges` that meet one of the fairness obligations left in `goal`.
 
-        An edge does so if its fairness class is in `goal.pending` or `goal.lost`, or if it leads to
-        a state in which a class of `goal.pending` is disabled. The special class VISIT is met by
-        reaching a `wanted` state. If no obligation is left, the edge must lead to `goal.end`.
+        A fairness class in `goal.pending` is met by taking it, or by reaching a state where it is
+        disabled. A class in `goal.lost` must be taken. The special class VISIT is met by reaching a
+        `wanted` state. If no obligation is left, the edge must lead to `goal.end`.
         """
         graph = self.graph
         targets = self.graph.target[edges]

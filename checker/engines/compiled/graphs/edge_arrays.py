@@ -64,8 +64,8 @@ class EdgeArrays:
 
         A last entry, always -1, stands for the targets outside the graph.
         """
-        # Trimming first discards states that cannot be on a cycle. The last entry of `alive` is the
-        # target `count`, which stands for all states outside the graph.
+        # Cheaply discard states that cannot be on a cycle. The last entry of `alive` stands for all
+        # states outside the graph.
         block = scc.AdjacencyBlock(0, self.degree, self.target.view(np.uint32))
         none = np.empty(0, np.int64)
         alive = np.append(np.ones(self.count, np.uint8), np.uint8(0))

@@ -85,7 +85,7 @@ class RecordedGraph:
         return rows
 
     def copy(self, count: int) -> RecordedGraph:
-        """Return a copy of the first `count` states and their edges, so this graph can grow on."""
+        """Return a copy of the first `count` states and their edges, so recording can continue."""
         part = RecordedGraph(self.model)
         part.count = count
         part.row_type = self.row_type
@@ -118,8 +118,8 @@ def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) 
     target = np.empty(count, np.uint32)
     step = np.empty(count, np.uint16)
     all_steps = np.ones(len(model.steps), np.uint8)
-    # `write_edges` normally labels each edge with the id of its effect. Pass steps as labels
-    # instead.
+    # `write_edges` copies one label to each edge, normally the id of its effect. Here the labels
+    # are the steps.
     end = int((start + size).max(initial=0))
     labels = candidates.step[:end].astype(np.int32)
     degree = np.empty(rows, np.uint16)
@@ -138,7 +138,8 @@ def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) 
         target,
         step,
     )
-    for origin, indices in candidates.outside:  # the state constraint made these self-loops
+    # These only look like self-loops: they leave the constraint.
+    for origin, indices in candidates.outside:
         # By row: what to add to a candidate's index to get that of its edge.
         shift: Integers = np.cumsum(size, dtype=np.int64) - size - start
         listed = origin < rows

@@ -58,14 +58,14 @@ class CyclicStates(NamedTuple):
 
 
 def trim(graph: BlockGraph, alive: U8) -> Integers:
-    """Return sorted states that include all states on cycles within `alive`.
+    """Return a sorted superset of the states that lie on cycles within `alive`.
 
     `alive` has a flag for each state, and is overwritten. Each pass removes the states without a
     live successor, and then those without a live predecessor. On large graphs, trimming stops once
     a pass removes less than a fifth of the states. States with a self-loop are always returned.
     """
     has_self_loop = np.zeros(len(alive), np.uint8)
-    # The native functions read only the blocks. So flag the states that have extra edges.
+    # The native functions cannot see the edges that are in no block, so flag their states.
     has_extra_edges = np.zeros(len(alive), np.uint8)
     has_extra_edges[graph.source] = 1
     looping = graph.source[graph.source == graph.target]

@@ -46,7 +46,8 @@ class Candidates:
         self.fingerprints = np.empty((capacity, width), np.uint64)
         self.step = np.empty(capacity, np.uint16)
         self.reaction = np.empty(capacity, np.int32)  # the id of the step's memoized effect
-        self.position = np.empty(capacity, np.uint32)  # in its shard of the visited set
+        # The successor's place in its visited-set shard.
+        self.position = np.empty(capacity, np.uint32)
         # `target` is each successor's state id. If `is_provisional`, the ids of new states must be
         # translated through `final_ids`.
         self.target = np.empty(capacity, np.uint32)
@@ -63,8 +64,8 @@ class Candidates:
         # and indices of the candidates whose successor violates the state constraint.
         self.pruned: dict[int, Integers] = {}
         self.outside: list[tuple[Integers, Integers]] = []
-        # Whether each candidate changes the state, in the order of `by_row`. It is set only if a
-        # changed state can have the same normal form, and so fingerprint, as its parent.
+        # Whether each candidate changes the state, in the order of `by_row`. It is None unless
+        # fingerprints cannot tell, because normalisation may undo a change.
         self.has_effect: Mask | None = None
 
     @classmethod
@@ -142,7 +143,7 @@ class LookupCache:
         self._tables: object = None
 
     def bind(self, tables: object) -> None:
-        """Clear the cached lookups if `tables` is not the snapshot they came from."""
+        """Clear the cached lookups if they came from another version of the memo tables."""
         if self._tables is not tables:
             self._tables = tables
             self.keys.fill(-1)

@@ -67,7 +67,7 @@ class Manifest:
         try:
             marker, body = read_checkpoint(path)
             stored = body["about"]
-            # If this release wrote the file in another format, another engine wrote it.
+            # The same release but a different format means that another engine wrote the file.
             if marker != self.format_name and stored.get("version") == self.about.get("version"):
                 raise CheckpointError(
                     f"{path}: not a checkpoint of {self.owner_description}: expected format"

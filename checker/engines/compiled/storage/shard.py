@@ -36,7 +36,7 @@ class Shard:
         self.file: BinaryIO | None = None
         # Pairs (positions, state ids) that `fetch` must write when it next loads the shard.
         self._deferred_ids: list[tuple[U32, U32]] = []
-        self._is_dirty = False  # whether loading applied ids that the file lacks
+        self._is_dirty = False  # whether `fetch` wrote ids that the file does not have yet
 
     def _allocate(self) -> NDArray[np.uint8]:
         """Allocate one cache-aligned buffer for the fingerprint words and the state ids.
@@ -82,8 +82,8 @@ class Shard:
             # Grow a large table by only half, to save memory. Round down to whole buckets.
             self.capacity = capacity * 3 // 2 // BUCKET_ENTRIES * BUCKET_ENTRIES
         try:
-            # The kernel counts each bucket's entries here. Scanning the bucket instead would be
-            # slow, as is any vector load right after a store to the same memory.
+            # The kernel counts each bucket's entries here. Scanning a bucket for a free entry would
+            # be slow, since a vector load stalls on memory that was just written.
             filled = np.zeros(self.capacity // BUCKET_ENTRIES, np.uint8)
             self.data = self._allocate()
         except MemoryError:

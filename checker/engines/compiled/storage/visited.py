@@ -1,13 +1,12 @@
-"""The set of states that a search has seen: a hash table from fingerprints to state ids.
+"""The set of states that a search has seen: a hash table from state hashes to state ids.
 
-The search inserts the successors (*candidates*) of a whole batch of states at once. New states must
-get consecutive ids in the order of the candidates. The table is split into *shards*, which can
-spill to disk.
+The table is split into *shards*, which can spill to disk. The search inserts the successors
+(*candidates*) of a whole batch of states at once. New states must get consecutive ids in the order
+of the candidates.
 
-While all shards are in memory, one thread inserts the candidates in order. Otherwise there are
-several passes, so that only one spilled shard is loaded at a time. A new state first gets a
-*provisional* id, from the position of its earliest candidate. A last pass makes the ids
-consecutive.
+If all shards are in memory, one thread simply inserts in that order. Otherwise the spilled shards
+are loaded one at a time, which breaks the order. So a new state first gets a *provisional* id, from
+the position of its earliest candidate. A last pass makes the ids consecutive.
 
 The native code is in `native/kernels/visited.pxi`.
 """

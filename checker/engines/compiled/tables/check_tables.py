@@ -4,14 +4,14 @@ A state has a value id for each *slot* (state variable). A *check* is a predicat
 results. A lookup follows the value ids of the slots that the predicate reads, and ends in 1 (fails)
 or 0 (holds). A *bundle* is one check for several predicates on the same slots.
 
-Two things save lookups:
+Two things save work:
 
-* After a step, only the invariants that read a changed slot are checked. Each memoized effect of a
-  step (a *reaction*) lists these checks, which it *triggers*.
-* Predicates on several slots often use only part of each value. Values that all these predicates
-  treat alike form a *class*, and share their trie nodes and their bit in `LookupTrie.holds`.
+* After a step, only the invariants that read a changed slot are checked. They are listed with the
+  step's memoized effect, its *reaction*.
+* Predicates on several slots often use only part of each value, a *projection*. Values with equal
+  projections form a *class*, and share their cached results.
 
-`native/kernels/predicates.pxi` makes the lookups.
+The native functions (*kernels*) in `native/kernels/predicates.pxi` make the lookups.
 """
 
 from __future__ import annotations
@@ -90,7 +90,8 @@ class CheckTables:
         self._single: list[list[Predicate]] = [[] for _ in model.layout.slots]
         self._constant: list[int] = []  # invariants that read no slot
         self._add_properties(model)
-        # This check belongs to no property. It "fails" if the environment has no moves left.
+        # Cache "the environment has no moves left" like a check, though it belongs to no property.
+        # The check "fails" if that is true.
         has_budget = Predicate(
             model.budget, lambda values: BUDGET_SPENT if model.spent(values) else None
         )
@@ -194,7 +195,8 @@ class CheckTables:
             self._affected[slots] = self._checks_reading(slots)
         # A leading slot is one with which the lookup of a multi-slot check can start.
         leading_slots, several, single = self._affected[slots]
-        # Reactions share their rows if they write equivalent values to the leading slots.
+        # Reuse the rows of an earlier reaction that changes the same slots, and writes values of
+        # the same classes to the leading ones.
         written = [new_ids.get(slot, -1) for slot in leading_slots]
         key = (slots, tuple([self._aliases.get(value, value) for value in written]))
         if key not in self._trigger_ranges:
@@ -225,18 +227,19 @@ class CheckTables:
     def _specialize_check(
         self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
     ) -> tuple[int, int, int, int, int]:
-        """Do in advance the part of an invariant's trie lookup that a step's written values decide.
+        """Start an invariant's trie lookup in advance, with the values that a step is known to
+        write.
 
         Returns a row for `triggered`: the check, the trie node to continue from, the range of
-        `self.slots` left to look up, and one more item. For a two-slot check with one known value,
-        that item is the other slot. Otherwise it is -1.
+        `self.slots` left to look up, and the remaining slot of a two-slot check with one known
+        value (otherwise -1).
 
         If no value is known and the step touches only one of two slots, the untouched slot is
         looked up first, because adjacent states often share its value.
         """
         node, lo, hi, *_ = self.table[check]
         reversed_node = self._groups[check].reversed_node
-        is_pair = len(reads) == 2  # its slots are stored as first, second, first, from `lo` on
+        is_pair = len(reads) == 2  # `self.slots` then has first, second, first: both orders
         if reads[0] in new_ids:
             after_first = self._walk(node, [new_ids[reads[0]]])
             return check, after_first, lo + 1, hi, reads[1] if is_pair else -1
@@ -269,7 +272,8 @@ class CheckTables:
             result = self.lookup.get(node, last)
             if result is None:
                 result = int(self._fails(predicates, row))
-                # A single-slot check may give different results for the values of one class.
+                # Classes come from the multi-slot checks, so a single-slot check may tell the
+                # values of one class apart.
                 covers_class = bool(path) or slots[0] not in self._projections
                 self._store(node, last, result, covers_class)
             # A check of two slots has a second trie, which takes them in reverse order.
@@ -304,7 +308,8 @@ class CheckTables:
             if child is None:
                 child = lookup.walk(node, (self._aliases.get(value, value),))
                 if value in self._aliases:
-                    # Link the value itself too, because the kernels know nothing of aliases.
+                    # Add an entry under the value's own id too, since the kernels do not read
+                    # `_aliases`.
                     lookup.put(node, value, child)
             node = child
         return node

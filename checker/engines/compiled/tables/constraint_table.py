@@ -17,9 +17,9 @@ from roamcheck.model.interface import Predicate, Slot
 from .column import Column
 from .predicates import BatchPredicates
 
-# The outcome of a reaction: where it leads from a state inside the constraints. UNDECIDED means
-# that its written values decide the outcome, but the reaction has not fired yet. VARIES means that
-# the outcome depends on the rest of the state.
+# Whether a reaction's successors satisfy the constraints, given that the parent does. UNDECIDED:
+# the answer is the same in all states, but not yet known. VARIES: it depends on the rest of the
+# state.
 INSIDE, OUTSIDE, UNDECIDED, VARIES = range(4)
 
 

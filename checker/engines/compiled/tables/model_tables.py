@@ -97,12 +97,12 @@ def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, view
     tables start from `memos`, the results of the Python engine if it began the search.
     """
     tables = cache.pop(Tables)
-    # `widen` discards cached failures. If only one outcome of an action failed, that outcome would
-    # then look disabled, so such tables are not reused.
+    # `widen` adapts the tables to the new steps, and discards cached failures. If only some
+    # outcomes of an action failed, they would then look disabled, so such tables are not reused.
     if (
         tables is not None
         and not tables.has_failed_outcome
-        and len(tables.slots) == len(tables.values)  # the audit may have interned more since
+        and len(tables.slots) == len(tables.values)  # no other code has interned values since
         and (tables.width > 1, len(tables.lookup.views)) == (wide, views)
         and only_has_more_steps(model, tables.model)
     ):

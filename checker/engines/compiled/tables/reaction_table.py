@@ -3,10 +3,9 @@
 A state has one value id per *slot* (state variable). A *reaction* is the effect of a step on one
 combination of the values that it reads.
 
-A step does not read the channels to which it appends messages, so a reaction cannot name their new
-values. It names a trie node instead, which maps a channel's old contents to its new contents. A
-step that spends from a budget, such as the number of faults left, updates the budget in the same
-way.
+A step appends to a channel without reading it, so one reaction must work for any contents of that
+channel. It therefore refers to a lookup table (a *trie node*) from old contents to new contents.
+Spending from a budget, such as the number of faults left, works in the same way.
 """
 
 from __future__ import annotations
@@ -33,8 +32,8 @@ from .value_table import Memos, Row, ValueTable
 class Causes(dict[int, Exception]):
     """Maps a step's index to the first exception that the step raised.
 
-    A step can also fail on a table entry that another step stored. A missing index therefore gives
-    the earliest exception of any step.
+    A step may hit a failure that another step has cached, and so have no entry. Looking it up then
+    gives the earliest exception of any step.
     """
 
     def __missing__(self, step: int) -> Exception:
@@ -68,8 +67,8 @@ class InternedReactions(ValueTable):
             self.checks.add_value(slot, value_id)
         self.batch = BatchPredicates(memos.predicates, self.lock)
         self.constraints = ConstraintTable(model.constraints, self.batch)
-        # The trie nodes that map a slot's old value to its new value. An append has a node per slot
-        # and messages, and a budget cost has a node per `StepGroup`.
+        # The trie nodes that map a slot's old value to its new one. There is one for each channel
+        # and tuple of appended messages, and one for each `StepGroup` with a budget cost.
         self._append_nodes: dict[tuple[Slot, str], int] = {}
         self._cost_nodes: dict[Hashable, int] = {}
         # For each of these trie nodes: the function that computes the new value, and its further

@@ -1,12 +1,11 @@
 """Renumber the counters, such as sequence numbers, in whole batches of states.
 
 States that differ only in the sizes of their numbers can count as one, if each is rewritten to a
-*normal form*. A `Renumbering` defines these forms, and a state may have several. A *mapping* gives
-each old number its new number in one form.
+*normal form*. A `Renumbering` defines these forms, and a state may have several. Each form comes
+from a *mapping* of old numbers to new ones.
 
-A state's mappings depend only on the set of its numbers, and few such sets occur. So each number
-gets a bit, and each value in a state gets a bit mask of its numbers. The union of a state's masks
-selects the cached mappings. The result of applying a mapping to a value is cached too.
+The mappings depend only on which numbers a state holds, and few such sets occur. So the mappings
+are cached by that set, as a bit mask. The result of applying a mapping to a value is cached too.
 """
 
 from __future__ import annotations

@@ -1,16 +1,15 @@
 """Cache what each step of a model does, so that the native search code need not call Python.
 
-A state has one value id per *slot* (state variable). An *action* with several possible outcomes has
-one step for each, and these steps form a `StepGroup`. A *case* is one outcome together with a
-*footprint*, the slots that it accesses. A *reaction* is the cached effect of a case on given
-inputs.
+A state has one value id per *slot* (state variable). An *action*, such as a handler call, has one
+step for each possible outcome, and these steps form a `StepGroup`. The slots that it accesses, its
+*footprint*, may vary with the state. Each pair of outcome and footprint is a *case*. A case has a
+trie from its inputs (the received message and the values read) to its effect, a *reaction*.
 
-To fire a step, the native code (a *kernel*) first tests that the budget, such as the number of
-faults left, allows it. It then selects a case, and follows the case's trie along the received
-message and the values read. If an entry is missing, one evaluation fills in all outcomes of the
-action.
+To fire a step, the native code (a *kernel*) tests that the budget, such as the number of faults
+left, allows it. It then selects the case and looks up the reaction. If that is missing, Python runs
+the action once and caches all its outcomes.
 
-Cases do not refer to step indices. So they stay valid if the model is rebuilt with more steps per
+Cases do not refer to step indices, so they stay valid if the model is rebuilt with more steps per
 action.
 """
 
@@ -153,7 +152,7 @@ class StepTables(InternedReactions):
         self.input_channel.append(-1 if takes is None else takes)
         if takes is not None:
             self._receivers.setdefault(takes, []).append(index)
-        # 1: all slots must be idle; n + 2: all except slot n.
+        # Encode which slots must have no pending work: 1 for all, n + 2 for all but slot n.
         condition = 1 if step.serves is None else step.serves + 2
         self.needs_quiescence.append(condition if step.only_when_quiescent else 0)
         self.is_protocol.append(step.kind is StepKind.PROTOCOL)
@@ -188,14 +187,13 @@ class StepTables(InternedReactions):
         return value_id
 
     def _mark_blocked(self, slot: Slot, value_id: int) -> None:
-        """Mark the steps that a value disables because it is an empty channel or too low a
-        budget.
-        """
+        """Mark the steps that this value disables, if it is an empty channel or a low budget."""
         if slot in self._receivers and self.head[value_id] < 0:
             self._mark_disabled(value_id, self._receivers[slot])
         if steps := self._guarded.get(slot):
             codes = {step: self._evaluate_cost(step, value_id) for step in steps}
-            # 0 allows the step. A FAILED step is not skipped, so that the kernel reports it.
+            # Code 0 means that the budget suffices. A FAILED step stays enabled, so that the kernel
+            # reports its error.
             self._mark_disabled(value_id, [s for s in steps if codes[s] not in (0, FAILED)])
 
     def _mark_disabled(self, value_id: int, steps: Iterable[int]) -> None:
@@ -342,7 +340,7 @@ class StepTables(InternedReactions):
             return lookup.put(node, last, self._evaluate(group, footprint, message, row)[0])
         # One evaluation yields all outcomes of the action. Store each in the trie of its case.
         nodes = [lookup.walk(roots[each], path) for each in case_ids]
-        if (first := lookup.get(nodes[0], last)) is not None:  # fewer steps sufficed before `widen`
+        if (first := lookup.get(nodes[0], last)) is not None:  # `widen` added this step as a spare
             return lookup.put(node, last, surplus_code(first))
         codes = self._evaluate(group, footprint, message, row)
         for leaf, code in zip(nodes, codes, strict=True):
@@ -407,6 +405,7 @@ def disabled_code(outcome: Disabled) -> int:
 def surplus_code(first: int) -> int:
     """Return the "disabled" code for a spare step of an action that has fewer outcomes than steps.
 
-    The step is permanently disabled if `first`, the code of the action's first step, says so.
+    `first` is the code of the action's first step. If that step is permanently disabled, so is the
+    spare.
     """
     return first if first == PERMANENTLY_DISABLED else DISABLED

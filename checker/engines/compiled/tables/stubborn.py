@@ -1,20 +1,21 @@
 """Compute which steps of a model depend on each other, for partial-order reduction.
 
-In each state, the reduced search fires only the enabled steps of a *stubborn set* T. A state
-consists of *slots* (state variables), and a slot is *busy* if it has pending work. T contains:
+A state consists of *slots* (state variables). A slot is *busy* if it has pending work, and a state
+without busy slots is quiescent. In each state, the reduced search fires only the enabled steps of a
+*stubborn set* T, which contains:
 
+* for one busy slot, every step that handles its work or could make it idle;
 * for each enabled member, every step that conflicts with it;
-* for each disabled member, every step that could enable it;
-* for some busy slot, every step that handles its work or could make it idle.
+* for each disabled member, every step that could enable it.
 
-Any path to a quiescent state (no slot is busy) must take a step of T, and so must any fair infinite
-execution. The first such step can be moved to the front. So the reduced search reaches every
-quiescent state at the same depth. The *cycle proviso*, that each cycle has a fully expanded state,
-keeps any step from being postponed forever.
+By the first rule, any path to a quiescent state takes a step of T, as does any fair infinite
+execution. By the other two, the first such step can be moved to the front. So the reduced search
+reaches every quiescent state at the same depth. It also fires all steps in one state of each cycle,
+so that none is postponed forever.
 
-Reordering gives each slot the same sequence of values, which preserves single-slot invariants. It
-could hide a brief violation of an invariant that reads several slots. So steps that touch
-different slots of such an invariant count as conflicting.
+Reordering keeps each slot's sequence of values, and so preserves single-slot invariants. It could
+hide a brief violation of an invariant on several slots. So steps that touch different slots of such
+an invariant count as conflicting.
 """
 
 from __future__ import annotations
@@ -60,9 +61,9 @@ MAX_VARIANTS = 256
 class Reduction:
     """Which steps of a model conflict with or enable each other, as bit masks.
 
-    The relations come in *variants*. Variant 0 holds in every state. A model may declare that the
-    value of one *narrowing* slot limits where steps can append. Each value of that slot then gets a
-    variant with fewer dependencies, which is used once the slot can no longer change.
+    A model may declare that one slot's value limits the channels to which steps can append. Once
+    this *narrowing* slot can no longer change, fewer steps depend on each other. So each of its
+    values gets its own *variant* of the masks. Variant 0 holds in every state.
     """
 
     def __init__(self, model: Model) -> None:

@@ -109,7 +109,7 @@ class ValueTable:
         self.key.append(key)
         self.head.append(head)
         self.tail.append(tail)
-        # A receive replaces the value by its tail. Without a tail, the entry is a placeholder.
+        # Receiving replaces a channel by its tail. Without a tail, the entry is a placeholder.
         self.pop_delta.append(key if tail < 0 else tuple(map(xor, key, self.key[tail])))
 
     def _intern_message(self, slot: Slot, message: SlotItem) -> int:
@@ -123,7 +123,7 @@ class ValueTable:
         if slot is None or slot in self.input_slots:
             return
         self.input_slots.add(slot)
-        # A copy, because interning a tail may add a value to this slot.
+        # Iterate over a copy: interning a channel's tail may add a value to this slot.
         for value_id in list(self.value_ids[slot].values()):
             value = self.values[value_id]
             assert isinstance(value, tuple)

@@ -1,10 +1,12 @@
-"""Record in a saved scenario which changed protocol failed on it, and warn if a check omits that.
+"""Record in a saved scenario which changed protocol failed on it.
 
 A random search saves a failing scenario as a TOML file. The failure may need a *variant* (a
-protocol with the user's changes) or a *mutant* (a protocol with one deliberate bug).
+protocol with the user's changes) or a *mutant* (a protocol with one deliberate bug). A later check
+that leaves out that change gets a warning.
 
-Reading a scenario must import no code. So the file's `protocol` is the unchanged protocol, called
-the *base*. The variant and mutant are only named in `source`, a free text that every release reads.
+Reading a scenario must import no code, so its field `protocol` names the unchanged protocol (the
+*base*). The variant and mutant are named only in its free-text field `source`, which every release
+can read.
 """
 
 from __future__ import annotations
@@ -49,10 +51,10 @@ def found_with(
 
 
 def drawn_for(scenario: Scenario, config: ScenarioConfig) -> Scenario:
-    """Return the scenario with a `source` that says which variant or protocol `config` runs.
+    """Return the scenario with the variant or protocol of `config` noted in its `source`.
 
-    The scenario is unchanged if `config` just runs the scenario's own protocol. The field
-    `protocol` is left alone, since changing it would change the verdicts of existing tests.
+    Nothing is noted if `config` just runs the scenario's own protocol. The field `protocol` is left
+    alone, since changing it would change the verdicts of existing tests.
     """
     if config.variant is None and config.protocol != scenario.protocol:
         return replace(scenario, source=f"drawn for the protocol {config.protocol}")

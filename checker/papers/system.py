@@ -244,8 +244,8 @@ class ScenarioSystem(System):
 
     @property
     def trace_files(self) -> TraceFiles:
-        # File names omit the default interpretation of the pseudocode, "printed". A mutant's trace
-        # cannot be replayed, so it gets no file stem.
+        # File names omit "printed", the default interpretation of the pseudocode. A mutant gets no
+        # file name, since its trace cannot be replayed.
         name = f"{self.name}.{self.config.protocol_name}.{readings_label(self.config)}"
         variant = self.config.variant
         return TraceFiles(
@@ -275,8 +275,8 @@ class ScenarioBuilder(ModelBuilder):
         self.system = system
         # Counts the outcomes of the pseudocode's conditions; None unless `prepare` set it.
         self.coverage: GuardCoverage | None = None
-        # Whether to record which of a variant's functions run. Only a search sets this, since
-        # unused code weakens a pass, and the replay of a single run claims none.
+        # Whether to record which of a variant's functions run. Only a search sets this, to report
+        # what a pass leaves untested. A replay makes no such claim.
         self.watches_usage = False
         self.usage: VariantUsage | None = None
 
@@ -319,7 +319,7 @@ class ScenarioBuilder(ModelBuilder):
                 if self.usage is not None:
                     self.usage.recorder.stop_monitoring()
             self.verify()
-        if self.keeps_model and self.guards:  # later changes to globals are the caller's doing
+        if self.keeps_model and self.guards:  # do not blame the variant for globals changed so far
             self.original_guards.rebase()
         return result
 
@@ -335,9 +335,9 @@ class ScenarioBuilder(ModelBuilder):
 
     @cached_property
     def original_guards(self) -> FunctionGuards:
-        """The purity checks on the globals of a variant's own modules.
+        """The checks that a variant changes no global of its own modules.
 
-        The model runs copies of the variant's functions, and `guards` sees only those.
+        `guards` cannot see those globals, since the model runs copies of the variant's functions.
         """
         from roamcheck.nodes.guards.functions import FunctionGuards
 

@@ -357,8 +357,8 @@ def _header_data(header: Header) -> dict[str, JSON]:
 def _readings_data(header: Header) -> dict[str, JSON]:
     """Return the readings (interpretations of ambiguous pseudocode) to store in the header.
 
-    A reading that a later release added is omitted if it follows the paper, so that an older trace
-    is written back unchanged.
+    Readings that later releases added are omitted where they follow the paper. Rewriting an older
+    trace then leaves it unchanged.
     """
     late = {reading.name: reading.printed for reading in ALL_READINGS if reading.omit_if_printed}
     applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)
@@ -563,15 +563,15 @@ def _check_consistency(header: Header) -> None:
 
 
 def _check_size(header: Header) -> None:
-    """Reject a header whose model would take too long to build, as even a small file's can.
+    """Reject a header whose model would take too long to build. Even a small file can cause that.
 
-    `work` estimates that cost from the pairs of brokers, and from each broker's possible peers.
+    `work` estimates the cost from the pairs of brokers, and from each broker's possible peers.
     """
     scenario = header.scenario
     brokers = len(scenario.brokers)
     clients = len(scenario.subscribers) + len(scenario.publishers)
     work = brokers * brokers * (1 + len(scenario.subscribers))
-    # The degrees are themselves costly, so they are computed only if the cheap estimates pass.
+    # Counting each broker's peers is costly too, so do it only if the cheap estimates pass.
     if work <= MAX_WORK and brokers * clients <= MAX_WORK:
         peers = zip(
             possible_links(scenario).values(), possible_visitors(scenario).values(), strict=True
@@ -600,7 +600,7 @@ def _read_readings(data: object, protocol: str, by_messages: bool) -> Readings:
     if isinstance(data, dict):  # older traces list the repairs of mft-pubsub-r as readings, "in"
         data = {name: value for name, value in data.items() if name in applicable or value != "in"}
     table = Table(("readings",), data, applicable)
-    # A reading that is newer than the trace takes its printed value.
+    # An interpretation that was added after the trace was written defaults to the paper's text.
     printed = PRINTED.as_dict(by_messages=True)
     readings = PRINTED.with_values(
         {name: table.choice(name, KNOWN_READINGS[name], printed[name]) for name in applicable}

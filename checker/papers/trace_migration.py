@@ -1,15 +1,15 @@
 """Keep trace files from old releases replayable.
 
-A *legacy* trace is one whose header names no preset of assumptions (`world`), as in release
-e5db5db. Two things are translated, so that steps keep their numbers and digests are still verified:
+A *legacy* trace has no `world` (preset of assumptions) in its header, as in release e5db5db. It
+differs in two more ways, which are translated so that its steps and state hashes still match:
 
 * The assumption `notice = apart` (each end notices a link's failure separately) applied only to
-  links between brokers. The reader maps it to `BROKERS_APART`.
-* In the protocol mft-pubsub-r, TURN messages and brokers lacked each subscriber's sequence number
-  at arrival. Messages and states are compared with those numbers removed.
+  links between brokers. It is read as `BROKERS_APART`.
+* In the protocol mft-pubsub-r, brokers and route-reversal (TURN) messages did not store the
+  sequence number with which a subscriber arrived. Comparisons ignore those numbers.
 
-If a later fix of the model changes the effect of a step, `find_correction` names the fix. One fix,
-`REPEATED_UNS`, also concerns the traces of all releases up to 0.4.
+A replay may still diverge because the model was fixed later. `find_correction` names such a fix.
+The fix `REPEATED_UNS` also affects other traces up to release 0.4.
 """
 
 from __future__ import annotations
@@ -98,10 +98,10 @@ def find_correction(assume: Assumptions, step: Step, message: Message | None) ->
 
 
 def may_repeat_uns(before: State, after: State) -> bool:
-    """Return whether a subscriber that had dropped all its filters sent a message in a step.
+    """Return whether the fix `REPEATED_UNS` may affect the step from `before` to `after`.
 
-    The states are compared because the step's own message does not show this: on a link without
-    delay, the subscriber answers a FILTERS message within the step that sends it.
+    It may if a subscriber without filters left has sent a message. Only the states show that, since
+    on a link without delay the subscriber answers within another node's step.
     """
     return any(
         old.asked and not old.wants and not new.wants and new.sent > old.sent

@@ -1,6 +1,6 @@
-"""Declare the hook for `sweep --deviations`, which the asyncio support implements.
+"""Declare the method through which the asyncio support implements `sweep --deviations`.
 
-That option searches schedules that deviate from a program's default schedule.
+That option searches the schedules that differ from a program's default schedule.
 """
 
 from __future__ import annotations

@@ -58,7 +58,7 @@ class ReportsDeaths(ABC):
 
 
 class KeepsModels(ABC):
-    """A job function that can cache more between jobs if it has a process to itself."""
+    """A job function that keeps more caches between jobs if nothing else runs in its process."""
 
     @abstractmethod
     def take_process(self) -> None: ...
@@ -81,7 +81,7 @@ class Batch:
 
     job: Job  # with `seeds`, a template that has the key of the exhaustive search
     seeds: range | None = None  # not empty
-    settings: tuple[object, ...] = ()  # what else the key of a search depends on
+    settings: tuple[object, ...] = ()  # further inputs to each seed's key
 
     def __len__(self) -> int:
         return 1 if self.seeds is None else len(self.seeds)

@@ -1,8 +1,8 @@
-"""Display the built-in property `terminates` under that name, though results store an older one.
+"""Show the built-in property `terminates` under its current name in reports.
 
-A report does not load the model, and a user's own property may have the older name. So the sweep's
-manifest (its file of settings) records which stored name means `terminates`. JSON and files keep
-the stored names.
+Stored results and JSON use an older name for it. A user's own property may have that name too, and
+a report does not load the model to find out. So the sweep's manifest (its file of settings) records
+which stored name means `terminates`.
 """
 
 from __future__ import annotations

@@ -37,7 +37,7 @@ def seed_ranges(seeds: Seeds) -> list[range]:
     if seeds and is_consecutive(seeds):
         first, last = sorted([seeds[0], seeds[-1]])
         return [range(first, last + 1)]
-    # Consecutive seeds have the same distance from their positions.
+    # Within a run of consecutive seeds, seed minus index is constant.
     groups = groupby(enumerate(sorted({*seeds})), lambda entry: entry[1] - entry[0])
     neighbours = ([seed for _, seed in group] for _, group in groups)
     return [range(group[0], group[-1] + 1) for group in neighbours]

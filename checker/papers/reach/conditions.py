@@ -125,7 +125,7 @@ class InFlight:
         return None
 
     def observed_slots(self, layout: ScenarioLayout, step: Step) -> tuple[Slot, ...] | None:
-        """Return the slots that the monitor reads in this step, or None if it ignores the step."""
+        """Return the parts of the state that the monitor reads, or None if it ignores the step."""
         return (
             (layout.overlay, *(layout.channel[channel] for channel in self.channels(layout)))
             if self.when.matches(step)
@@ -148,7 +148,7 @@ class InFlight:
         broken = broken_links(step, cast(Overlay, values[layout.overlay]))
         if self.when.link is not None and link(*map(BrokerId, self.when.link)) not in broken:
             return memory
-        # The condition says that a link falls, but this step takes none down.
+        # The condition needs a link to go down, but this step breaks none.
         if self.when.actions == LINK_BREAKING_ACTIONS and not broken:
             return memory
         # The condition names the kind of message that this step must deliver.
@@ -177,7 +177,7 @@ class InFlight:
 
 @dataclass(frozen=True, slots=True)
 class SameTimestamp:
-    """The condition that two kinds of message with equal subscriber and t reach one broker.
+    """The condition that one broker receives two kinds of message with equal subscriber and t.
 
     t is the subscriber's sequence number.
     """
@@ -322,7 +322,7 @@ def parse_condition(text: str, layout: ScenarioLayout) -> Condition:
         _validate_names(layout, text, {match["for"]: "subscriber"})
         return SameTimestamp((match["one"], match["other"]), match["for"])
     match = _FLIGHT.fullmatch(phrase)
-    # "In flight" needs a moment: a "when" clause, or the fall of the message's link.
+    # The condition must say when the message is in flight: by "when", or by its link failing.
     if match is None or not (match["when"] or match["falling"]):
         raise ReachConditionError(
             f"--reach {text!r}: cannot parse the condition; expected one of: {'; '.join(FORMS)}"
@@ -478,7 +478,7 @@ def _watched_step(layout: ScenarioLayout, goal: Condition, monitor_slot: Slot, s
         context[monitor_slot] = goal.advance(
             layout, context[monitor_slot], step, context.head, observed
         )
-        # The channel is now also among the slots read, so write it back without its head.
+        # The monitor reads the channel, so the consumed message must be removed from it here.
         context.update({slot: observed[slot] for slot in consumed})
         return None
 

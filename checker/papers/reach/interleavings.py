@@ -61,7 +61,7 @@ class SentMessage:
 
 @dataclass(frozen=True, slots=True)
 class RunEvent:
-    """A step of a run, and the slots that it touched."""
+    """A step of a run, and the parts of the state (slots) that it touched."""
 
     step: int  # index into the model's steps
     touched: frozenset[Slot]
@@ -394,11 +394,11 @@ class InterleavingSearch:
         return None if event.consumed is None else kind(run.sent[event.consumed].message)
 
     def can_break_link(self, goal: InFlight, event: RunEvent, channel: tuple[str, str]) -> bool:
-        """Return whether the event can take down the link that the goal requires to fail.
+        """Return whether the event may take down the link that must fail for the goal to be met.
 
-        The goal may name a link, or require the failure of the link of `channel`, which carries its
-        message. If it does neither, the result is True. The result may be a false positive, because
-        the link that a migration leaves depends on the order of events.
+        That is the link that the goal names, or the link of `channel`, which carries the goal's
+        message. Return True if the goal requires neither. True may be wrong for a migration, since
+        the link that it breaks depends on the order of events.
         """
         step = self.model.steps[event.step]
         links = [
@@ -477,8 +477,8 @@ class InterleavingSearch:
     def block_prefix(self, reorderings: Reorderings, order: list[int]) -> None:
         """Block every ordering that starts with `order`, up to swaps of independent events."""
         run, solver, included, position = reorderings
-        # An ordering must omit one of these events, swap two that touch a common slot, or put
-        # another event before the last of them.
+        # To count as different, an ordering must omit one of these events, swap two that touch the
+        # same part of the state, or put another event before the last of them.
         differs: list[z3.BoolRef] = [z3.Not(included[e]) for e in order]
         for i, e in enumerate(order):
             differs += [

@@ -4,10 +4,10 @@ A move is an action of the environment, such as a migration. Each move spends pa
 that is stored in the state. The allowance is renewed once the network is idle or, with `--pending`,
 once few messages are pending.
 
-Publications usually cost nothing, since only a few events can be unfinished at a time. But a user's
-protocol may answer an event with an *echo*: a message, such as a credit, that does not name the
-event. The event can then be published again while its echo still travels, which would fill a
-channel without end. In that case publications are counted too, separately from moves.
+Publishing is usually free: there are only a few events, and each is published again only once no
+node or message holds it. But a user's protocol may answer an event with an *echo*: a message, such
+as a credit, that does not name the event. Echoes could then pile up in a channel without end, so
+publications get their own allowance.
 """
 
 from __future__ import annotations

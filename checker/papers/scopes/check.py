@@ -131,8 +131,8 @@ def statistics(
     system: ScopesSystem, scopes: Sequence[ScopeResult], is_interrupted: bool, seconds: float
 ) -> ScopesStats:
     stats = stats_of(system.scopes, scopes, is_interrupted, seconds)
-    # Count the chances that two states are confused because their 64-bit hashes are equal. Each
-    # pair of states has one chance for each renaming of the brokers.
+    # Count the pairs of states whose 64-bit hashes could collide. Each pair counts once for each
+    # renaming of the brokers.
     pairs = sum(each.states**2 / 2 * factorial(each.scope.sizes.brokers) for each in scopes)
     return replace(
         stats,

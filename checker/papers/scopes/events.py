@@ -44,8 +44,8 @@ LAST_NAME_IN_PLAY = "e9"  # in the order of strings
 class EventNames:
     """The event names of a scope.
 
-    The number in a name decides which filters the event matches (`MATCHED`). Each such set of
-    filters gets as many names as there can be events in play.
+    The number in a name, as in "e3", decides which filters the event matches (`MATCHED`). For each
+    combination of filters, there are as many names as events that may be in play at once.
     """
 
     def __init__(self, scope: Scope) -> None:
@@ -84,10 +84,9 @@ def same_matching(event: str) -> Iterator[str]:
 
 
 def memory_property(layout: ScenarioLayout, events: EventNames, config: ScenarioConfig) -> Property:
-    """Return the property that quiescent nodes hold no event, unless it waits for a subscriber.
+    """Return the property that quiescent nodes hold only events that wait for a subscriber.
 
-    An event that a node keeps for another reason may never finish, so that the search never
-    publishes it again.
+    Any other held event may never finish, and the search could then never reuse its name.
     """
 
     def remembered(nodes: tuple[Any, ...]) -> Violation | None:

@@ -20,12 +20,12 @@ from roamcheck.spec.messages import INFINITE
 from roamcheck.spec.own import own_fields
 from roamcheck.spec.state import Broker, Subscriber
 
-# A number or length above this counts as growing. Searches that end stay below half of it.
+# A number or length above this counts as growing. In searches that end, all stay below half of it.
 LARGE = 20
 SAMPLE = 50  # how many of the newest values are inspected; those are the largest
-# Advice is given for a field with MANY_VALUES distinct ints among the newest ADVICE_SAMPLE values.
-# Size is no guide, since a search that stops early has only small numbers. A wrong guess changes no
-# verdict.
+# `counter()` is advised for a field with MANY_VALUES distinct ints among the newest ADVICE_SAMPLE
+# values. Their size is ignored, since a search that stops early has only small numbers. Wrong
+# advice changes no verdict.
 ADVICE_SAMPLE = 2_000
 MANY_VALUES = 3
 

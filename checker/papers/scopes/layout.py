@@ -2,11 +2,11 @@
 
 `ScopeLayout` differs from a scenario's layout in two ways:
 
-* It memoizes less. When broker A links to broker B, B only records the link. So the step *appends*
-  the call `link_up` to B without reading B, and is not evaluated once for each state of B.
-* It tests whether broker names matter in a crash, since the search treats renamed networks as
-  equal. A crash takes its links down in the order of their names, which may affect, for example,
-  the order of returned events. So each crash is also tried in the other orders.
+* When broker A links to broker B, the step *appends* the call `link_up` to B without reading B's
+  state. B only records the link, so one memoized result serves for all states of B.
+* A crash breaks its links in the order of the brokers' names, which may affect, for example, the
+  order of returned events. But the search assumes that names do not matter. To test that, each
+  crash is also tried in the other orders.
 """
 
 from __future__ import annotations

@@ -55,9 +55,9 @@ from .publishing import publication_steps
 from .scopes import Scope, Sizes, moves_of
 from .views import with_views
 
-# No further move is made once a queue has more copies of one event than this. A failing link may
-# return an event that did arrive, if the link uses acknowledgements or leaves its sender in doubt.
-# So each failure can duplicate events, and the states would never end.
+# Moves stop once a queue has more copies of one event than this, or the states would never end.
+# Each link failure can add a copy: a link with acknowledgements, or one that leaves its sender in
+# doubt, may return an event that did arrive.
 MAX_COPIES = 1
 KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions keep their name
 
@@ -65,8 +65,8 @@ KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions k
 def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
     """Return whether the model must store the leader (root) of each tree of brokers.
 
-    A model without leaders knows no parents, so it lets a migrating broker leave any neighbour.
-    That matches a real execution only if a link failure and then a merge can have the same effect.
+    Without leaders, parents are unknown, so a broker may migrate away from any neighbour. A real
+    broker leaves only its parent, unless a link failure and a merge can imitate the migration.
     """
     kinds = set(hunt.kinds)
     if "migrate" in kinds and not {"link-down", "merge"} <= kinds:
@@ -76,7 +76,7 @@ def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
 
 
 class ModelKey(NamedTuple):
-    """The settings that determine a scope's steps, besides the protocol settings in `Hunt`."""
+    """The settings, other than the protocol's, that determine a model's steps."""
 
     sizes: Sizes
     varies_events: bool
@@ -151,7 +151,7 @@ class ScopeModel:
 
     @property
     def is_exact(self) -> bool:
-        """Whether renumbering has kept enough detail to decide every operation on a counter."""
+        """Whether all operations on renumbered counters gave the result that real ints would."""
         return self.ledger is None or self.ledger.is_exact
 
     @contextmanager
@@ -328,9 +328,9 @@ def with_timer_hint(layout: ScenarioLayout, step: Step) -> Step:
 
 
 def delivery_hints(layout: ScenarioLayout, steps: Sequence[Step]) -> Iterator[tuple[StepKey, Any]]:
-    """Yield hints that disable a delivery whenever its link has failed.
+    """Yield hints that tell the search that a delivery is disabled while its link is down.
 
-    The search then need not find that out again for each state of the receiver.
+    Otherwise the search would find that out again for each state of the receiver.
     """
 
     def footprint(step: Step, has_failed: bool) -> Footprint | Disabled:

@@ -3,8 +3,9 @@
 An event that waits on the publisher's link is equivalent to one that is published later. So one
 step runs the publisher's real steps until the broker has handled the event.
 
-A detached publisher *visits*: it attaches, publishes and detaches within that step. Visits alone
-are enough unless a broker can tell whether the publisher is attached, and they save most states.
+A detached publisher *visits*: it attaches, publishes and detaches within that step. If no broker's
+behaviour depends on whether the publisher is attached, the model needs only visits, which saves
+most states.
 """
 
 from __future__ import annotations
@@ -43,8 +44,8 @@ def publication_steps(
 ) -> Iterator[Step]:
     """Yield a publishing step for each broker and event.
 
-    With `visits`, the step attaches and detaches the publisher, which otherwise must be at that
-    broker already. `stays` says that the model lets the publisher remain attached.
+    With `visits`, the step attaches and detaches the publisher. Without it, the publisher must be
+    at that broker already. `stays` says that the publisher may remain attached between steps.
     """
     cost = layout.budget, Allowance.after_publication
     for b in layout.broker:
@@ -61,7 +62,7 @@ def publication_steps(
 
 
 class PublisherLink:
-    """The link from the publisher to broker `b`, which runs a publication on a scratch state."""
+    """Runs one publication over the link to broker `b`, on a temporary (scratch) state."""
 
     def __init__(
         self, layout: ScenarioLayout, base: Model, b: str, visits: bool, stays: bool

@@ -1,8 +1,8 @@
 """Confirm a failure from the exhaustive search of small networks (a *scope*) by replaying it.
 
-That search renumbers sequence numbers and reuses event names. The replay runs on the network that
-random runs (hunts) use, with real numbers and a new event for each publication. Only a failure that
-happens there is reported, so a wrong simplification cannot raise a false alarm.
+That search is simplified: it renumbers sequence numbers and reuses event names. The replay uses
+real numbers and a new event for each publication, as random runs do. A failure is reported only if
+it recurs, so a wrong simplification cannot raise a false alarm.
 """
 
 from __future__ import annotations

@@ -45,8 +45,8 @@ RUNGS = (
     Scope(Sizes(3), 3),
     Scope(Sizes(4, filters=2), 1, varies_events=False),
 )
-# How many more states a search gets once it may be endless. This is fewer than in `check`, since a
-# later scope may have the bug.
+# How many more states are explored once a search looks endless. `check` allows more, but here the
+# time may be better spent on a later scope.
 DOUBTFUL_STATES = 200_000
 
 
@@ -100,7 +100,8 @@ class BrokerLadder(Ladder):
 
         super().__init__(search)
         self.scopes = scopes
-        # With `--regressions`, the property that the unchanged protocol also violates in a scope.
+        # With `--regressions`: the failure, if any, that was ignored since the unchanged protocol
+        # has it.
         self.inherited: str | None = None
         hunt = search.system.hunt
         if hunt.limits_losses:  # a scope would lose any number of messages

@@ -3,15 +3,15 @@
 *Reductions* keep the states few, by merging those that behave alike. Each is sound only if the
 protocol's code meets a *premise*, such as "no handler depends on the names of brokers".
 
-The first search uses all reductions, even if a premise failed in an earlier scope. That is the
-quickest way to a failure, and failures are confirmed by a replay without reductions. If none is
-found, the premises are tested. If one fails, the scope is searched again without its reduction. If
-that search cannot finish and the premise was merely doubtful (a `PremiseWarning`), the scope passes
-with a warning.
+1. The first search always uses all reductions, which is the quickest way to a failure. A failure is
+   confirmed by a replay without reductions.
+2. If there is no failure, the premises are tested.
+3. If a premise fails, the scope is searched again without its reduction. If that search cannot
+   finish and the premise was only in doubt (a `PremiseWarning`), the scope passes with a warning.
 
-Counters in the user's code are renumbered to keep the states finite, at first coarsely. The search
-restarts with more detail if an operation needs it, or if a failure does not recur with real ints.
-As a last resort, counters are searched as plain ints.
+To keep the states finite, the values of the user's counters are replaced by small numbers. If that
+loses a detail that an operation needs, or gives a failure that does not replay, the search restarts
+with more detail, and finally with plain ints.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ from .replay import RealRun
 from .result import ScopeResult
 from .scopes import Scope, Sizes
 
-# A search that may be endless gets this many more states, unless the user has set a limit.
+# How many more states are explored once a search looks endless, unless the user has set a limit.
 DOUBTFUL_STATES = 500_000
 # Without one of these reductions, the states are still finite, but grow by about this factor.
 STATES_SAVED = {Reduction.NAMES: 24, Reduction.LEADERS: 8, Reduction.VISITS: 32}
@@ -110,10 +110,10 @@ class ScopeSearch:
             result.seconds = monotonic() - began
 
     def attempts(self, result: ScopeResult, in_doubt: list[ScopeResult]) -> Iterator[None]:
-        """Search the scope, again with other settings if need be, and update `result` each time.
+        """Search the scope, and repeat the search with other settings as needed. Update `result`.
 
-        Whenever only doubtful premises prevent a pass, append a passing copy of `result` to
-        `in_doubt`.
+        If a search would pass except for premises that are only in doubt, a passing copy of
+        `result` is appended to `in_doubt`, as a fallback.
         """
         scope = result.scope
         reductions = self.reductions(scope.sizes)
@@ -131,7 +131,7 @@ class ScopeSearch:
             if attempt.reads_former_broker is not None:
                 result.refuted[Reduction.FORMER] = attempt.reads_former_broker
                 reductions.remove(Reduction.FORMER)
-                self.latest = None  # drop the model: real runs do not have its calls and warnings
+                self.latest = None  # forget the calls and warnings that no real run would have
                 continue
             if attempt.echo is not None:
                 result.echo = attempt.echo
@@ -178,7 +178,7 @@ class ScopeSearch:
         """
         ledger = attempt.model.ledger
         assert ledger is not None
-        self.latest = None  # drop the model, or memoized calls would keep their coarse answers
+        self.latest = None  # the model's memoized results lack the new detail
         if not ledger.refused:
             self.finer = ledger.sharpened() if ledger.is_exact else ledger.refined()
         if self.finer is None:
@@ -276,8 +276,8 @@ class Attempt:
         self.doubt: str | None = None  # why the search may be endless
         self.publishes_freely = max_publications is None and not scope.counts_pending
         self.calls_without_echo = 0
-        # The attempt ends once a handler sends an echo (see `allowance.py`) or reads a subscriber's
-        # forgotten former broker. The search would be endless or meaningless.
+        # The attempt ends if a handler sends an echo (`allowance.py`), which could make the search
+        # endless. It also ends if a handler reads a subscriber's former broker, which was erased.
         self.echo: str | None = None
         self.reads_former_broker: str | None = None
         if extra_states is not None:
@@ -318,8 +318,8 @@ class Attempt:
             if self.lasso is not None:
                 self.examine(self.lasso, NEVER_AT_REST, is_endless=True)
         elif search.states == search.max_states and self.checks_termination:
-            # A protocol that sends messages for ever may have endless states, and the search for
-            # cycles needs them all. So test whether the newest state becomes quiescent.
+            # The search for cycles needs all states, but the state limit was reached. Endless
+            # sending may be the cause, so test whether the newest state becomes quiescent.
             self.examine(search.path(search.states - 1), NEVER_AT_REST, settles=True)
 
     def must_restart(self) -> bool:
@@ -416,10 +416,10 @@ class Attempt:
     def examine(
         self, path: Path, names: Sequence[str], is_endless: bool = False, settles: bool = False
     ) -> None:
-        """Replay `path` without reductions, and report a finding if it violates one of `names`.
+        """Replay `path` without reductions, and report any violation of the properties `names`.
 
-        `is_endless` says that the path ends by repeating a fair cycle. `settles` says that the path
-        is only a guess, which fails if the network does not become quiescent afterwards.
+        `is_endless` says that the path ends by repeating a fair cycle. With `settles`, the replay
+        continues after the path, to test whether the network becomes quiescent.
         """
         scopes = self.scopes
         names = [name for name in names if name not in scopes.failed]
@@ -455,7 +455,7 @@ class Attempt:
             self.unconfirmed.append(f"the path to {missed[0]} does not fail with real numbers")
 
     def refuted_premises(self) -> dict[Reduction, str]:
-        """Return the reductions that the handlers do not allow, each with the reason."""
+        """Return the reductions whose premise fails, each with the reason."""
         model = self.model
         progress = self.search.progress(frontier=0, depth=0, now=monotonic())
         self.observe(replace(progress, task="testing the premises of the reductions"))
@@ -482,7 +482,7 @@ class Attempt:
         result.transitions = int(search.fired.sum())
         result.depth = search.deepest_level()
         why = "it has a failure" if self.scopes.is_over else self.why_stopped
-        # Suggest `counter()` only if both renumberings are still on. If one was dropped, that
+        # Suggest `counter()` only if the reductions in NUMBERED are all on. A dropped one already
         # explains the growth, and is reported elsewhere.
         may_grow = not (self.is_complete or self.scopes.is_over) and self.tested >= NUMBERED
         advice = counter_advice(search.tables) if may_grow and model.layout.is_variant else None

@@ -1,11 +1,10 @@
 """Speed up the exhaustive search by declaring which fields each built-in property reads.
 
-A *view* is a function that extracts those fields from a node or channel (a *slot* of the state). A
-property's result is memoized by the extracts. Otherwise a property of two brokers would be
-evaluated for each pair of their states.
+A *view* is a function that extracts those fields from a node or channel (a *slot* of the state).
+States that agree in those fields share one memoized result of the property. Otherwise a property of
+two brokers would be evaluated for each pair of their states.
 
-A wrong view could hide a violation, so a test compares each view with its property on the states of
-faulty protocols.
+A wrong view could hide a violation, so the views are tested on faulty protocols.
 """
 
 from __future__ import annotations
@@ -71,10 +70,10 @@ def views_of(
 
 
 def on_whole_states(predicate: Predicate, slots: int) -> Predicate:
-    """Return `predicate` as a lazy predicate, which is passed the whole state of `slots` slots.
+    """Wrap `predicate` so that it is passed the whole state, which has `slots` slots.
 
-    The engine memoizes a lazy predicate by its own views alone, and not by the views of all
-    predicates together.
+    The engine memoizes such a "lazy" predicate by its own views, and not by those of all
+    predicates.
     """
     return Predicate(
         tuple(range(slots)),

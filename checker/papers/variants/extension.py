@@ -186,8 +186,8 @@ def require_consistent(base: Protocol, new: Extension) -> None:
                 " send each event in a message of its own"
             )
     for cls in new.messages:
-        # The user must say whether the message carries its event. A wrong guess would lose events
-        # that should come back from a failed link, or count the cost of an absent payload.
+        # The user must say whether the message carries its event or only names it. A wrong guess
+        # would lose events on a failed link, or overstate the message's size.
         if has_event(cls) and cls not in (*new.returned, *new.dropped):
             raise UsageError(f"variant: {undeclared_event(cls)}")
 
@@ -224,9 +224,10 @@ def takes(function: Any, parameters: Iterable[str]) -> bool:
 
 
 def declare(function: Any, is_invariant: bool, classes: Mapping[str, type]) -> OwnProperty:
-    """Return the `OwnProperty` for a user's function, with the nodes that each parameter takes.
+    """Turn a user's function into an `OwnProperty`, which says what to pass for each parameter.
 
-    The signature is read as for a `Network`. `classes` maps a role, such as "broker", to its class.
+    A parameter's name or annotation decides that. `classes` maps a role, such as "broker", to its
+    class.
     """
     from roamcheck.model.compiler.predicates import properties as network  # slow to import
 

@@ -24,7 +24,7 @@ SCALARS = (type(None), bool, int, float, complex, str, bytes)
 class Fingerprinted(ABC):
     """An object that lists its own parts for `fingerprint` to hash.
 
-    Other objects are hashed by their pickled state, but this one's contains the hash itself.
+    Its pickled state cannot be hashed as usual, because that state contains the hash.
     """
 
     @abstractmethod

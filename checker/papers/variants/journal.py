@@ -1,9 +1,8 @@
 """Tell cheaply whether a user's changes to a protocol made any difference in one run.
 
-The user's *variant* replaces some functions of a bundled protocol, its *base*. Most replacements
-differ from their originals only in a rare case, and a run without that case is a run of the base
-too. So each call is recorded, and later repeated on the original function. That costs much less
-than repeating the run with the base.
+The user's *variant* replaces some functions of a bundled protocol, its *base*. Each call of a
+replacement is recorded, and later repeated on the original function. If all results agree, as they
+often do, the base would have made the same run. That test costs much less than running the base.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Stop a user's subscriber code from changing the facts by which properties judge it.
 
-A `Subscriber` holds the protocol's state, and also the *truth*: where the application is, and what
-it has asked for, is owed and has received. If a function in the user's protocol (the *variant*)
-emptied `wants`, it would lose a subscription and also the evidence of that loss.
+Besides the protocol's state, a `Subscriber` holds the *truth*: where the application is, and which
+events it wants, is owed and has received. If the user's protocol (the *variant*) could empty
+`wants`, it would lose a subscription and also the evidence of that loss.
 
-So the variant's functions get only a copy, and the truth follows the application's requests alone.
-Their changes to those fields are kept in `overwritten`, and put into the next copy. While they
-change none, the states equal those of the unchanged protocol.
+So the variant's functions get only a copy. What they write to those fields is stored apart, in
+`overwritten`, and appears only in their later copies. If they write nothing there, the states equal
+those of the unchanged protocol.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ GHOSTS = ("owed", "unwanted", "published")  # only the checker may write these f
 
 
 class Ledger:
-    """A stand-in for the variant's module `clients`, which calls it and protects the truth."""
+    """A wrapper around the variant's module `clients` that protects the truth."""
 
     def __init__(self, clients: ModuleType, supervisor: Supervisor) -> None:
         self.clients = clients

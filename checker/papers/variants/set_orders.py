@@ -49,9 +49,9 @@ class SetOrder(NamedTuple):
 
 
 class VariantScope(Scope):
-    """The set of functions to analyse: the variant's, and those of `SORTING` that they call.
+    """The functions to analyse: the variant's, and those of `SORTING` that they call.
 
-    A function that is not analysed would be assumed to depend on the order of its argument.
+    Without analysis, passing a set to a function of `SORTING` would look order-dependent.
     """
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
@@ -105,7 +105,7 @@ def recompile(source: str, codes: list[CodeType]) -> Iterator[tuple[CodeType, Co
     flags = codes[0].co_flags & __future__.annotations.compiler_flag
 
     def compiled(tree: ast.Module) -> Iterator[CodeType]:
-        # A notebook compiles each statement alone, which can give other bytecode.
+        # Also try each statement alone: a notebook compiles it so, which can give other bytecode.
         for body in (tree.body, *([statement] for statement in tree.body)):
             module = ast.Module(body, type_ignores=[])
             code = compile(module, codes[0].co_filename, "exec", flags, dont_inherit=True)

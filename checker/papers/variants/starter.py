@@ -16,8 +16,8 @@ from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 # A starter varies the first of these protocols that uses its algorithm.
 BASES = ("mft-pubsub", "mft-pubsub-r", "modular", "modular-2016", *PROTOCOLS)
 # The scenario and options of the check that a starter suggests. The unchanged protocol must pass it
-# in strict mode, though the published algorithms fail most scenarios with a move. It should also
-# call as many of the algorithm's functions as a small scenario can.
+# in strict mode, which rules out most scenarios with a move. It should call as many of the
+# algorithm's functions as a small scenario can.
 USUAL_CHECK = "client-to-fresh-partition"
 CHECKS = {
     "alg6_bmig": "broker-migration-publish --world ideal",

@@ -38,7 +38,8 @@ def report_stray(
 ) -> None:
     """Record a message sent without a link, and warn if it looks like a mistake.
 
-    `i` is the sending broker before its handler ran. An event that will come back to it is ignored.
+    `i` is the sending broker before its handler ran. An event is no stray if it returns to `i` to
+    be queued.
     """
     to, m = send
     follows_route = any(hop == to for _, hop, _ in i.routing)

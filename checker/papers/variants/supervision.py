@@ -1,9 +1,9 @@
 """Check the states and messages that a user's variant of a bundled protocol produces.
 
-`linking.py` wraps each of the user's functions in *guards*, which check that it is pure. That is
-not enough: a bundled handler may call a method of the user's class, and only a whole handler's
-result shows what is stored and sent. So this module wraps the handlers in the protocol's
-`Behaviour`, the table through which all searches and the simulator call it.
+`linking.py` wraps each of the user's functions in purity checks (*guards*). But that misses the
+methods of the user's classes, which a bundled handler may call, and the final state and messages of
+a handler. So this module wraps whole handlers. It does so in the protocol's `Behaviour`, the table
+of handlers that all searches and the simulator use.
 """
 
 from __future__ import annotations
@@ -153,9 +153,8 @@ class Supervisor:
             return [decide(*arguments) for arguments in calls]
 
         def guarded(*calls: tuple[Any, ...]) -> Any:
-            # The guards cost more than most properties, so a batch of calls is checked only once.
-            # That is unsafe if the property can reach mutable state: the call for one direction of
-            # a link could undo a change by the call for the other.
+            # The guards cost more than most properties, so run them once for all calls. That needs
+            # a property without mutable state, or one call could undo and so hide another's change.
             if len(calls) > 1 and self.is_stateless():
                 return self.observe(where, decide_each, calls)
             return [self.observe(where, decide, arguments) for arguments in calls]
@@ -255,8 +254,8 @@ def storable(value: Any, where: str, texts: list[str] | None = None) -> Any:
     """
     kind: Any = type(value)
     names = None
-    # This needs `isinstance`: a counter (`Number`) only poses as an int, and the cost count and
-    # radio simulation tag events with a subclass of `str`.
+    # Use `isinstance`, not the exact type: a counter (`Number`) only poses as an int, and cost
+    # counting and the radio simulation use a subclass of `str` for events.
     if kind is not tuple and (value is None or isinstance(value, (str, int, Enum))):
         if texts is not None:
             texts += strings_in(value)

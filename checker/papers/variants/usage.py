@@ -1,10 +1,10 @@
 """Report which functions of a user's variant of a protocol never ran in a check.
 
-If none of them ran, the check has tested only the unchanged protocol, which gives a warning.
-Otherwise each unused function gets just a note, since few scenarios need them all. Random runs can
-reach every function, so `hunts/reach.py` is stricter.
+If none ran, the check has tested only the unchanged protocol, and warns of that. Otherwise each
+unused function gets just a note, since few scenarios need them all. `hunts/reach.py` is stricter,
+because random runs can reach every function.
 
-Memoization hides no call, since each model links the variant anew and starts with empty caches.
+Each model starts with empty caches, so memoization cannot hide a function's first call.
 """
 
 from __future__ import annotations

@@ -262,7 +262,7 @@ def variant(
 
 
 def replaced_name(base: str, function: object) -> Function:
-    """Return the name of a key of `replace`. Raises UsageError unless `base` can call it."""
+    """Return the name of the `function` to replace. Raises UsageError unless `base` can call it."""
     name = function_name(function)
     if name is None:
         raise UsageError(
@@ -353,6 +353,6 @@ def resolve(protocol: ProtocolChoice) -> str | Variant:
 
 
 def split(protocol: ProtocolChoice) -> tuple[str, Variant | None]:
-    """Return the bundled protocol, and the variant of it if there is one."""
+    """Return the bundled protocol's name, and the variant or None."""
     resolved = resolve(protocol)
     return (resolved.base, resolved) if isinstance(resolved, Variant) else (resolved, None)

@@ -52,7 +52,7 @@ class PairedHunter(ScenarioHunter):
         def is_survived(script: Script) -> bool:
             if self.side == VARIANT:
                 return script_outcome(rival, failure, script) == "survives"
-            # Only a scenario in which the variant passes everything can count as fixed.
+            # The base's failure counts as fixed only if the variant violates no property at all.
             return not any(each.is_over for each in base_runs(rival, rival.checks.names, script))
 
         with rival.guarded():
@@ -97,7 +97,7 @@ class Pairs:
 
     # The number of seeds, by (base fails, variant fails).
     outcomes: Counter[tuple[bool, bool]] = field(default_factory=Counter)
-    # The seeds, by the side that fails first and by its property.
+    # Maps (the protocol that fails first, the property that it violates) to the seeds.
     first: dict[tuple[int, str], list[int]] = field(default_factory=dict)
     messages: list[tuple[int, int]] = field(default_factory=list)  # counts, if neither run fails
     other_moves: int = 0
@@ -145,7 +145,7 @@ def pair_up(store: Store) -> Pairs:
 
 
 def differing_failures(plan: HuntPlan, store: Store) -> Iterator[Job]:
-    """Yield the jobs that shrink the lowest seeds in which one protocol fails first."""
+    """Yield shrinking jobs for the lowest seeds in which one protocol fails before the other."""
     jobs = [*plan.jobs]
     for (side, name), seeds in sorted(pair_up(store).first.items(), reverse=True):
         yield from (finding_job(jobs[side], seed, name) for seed in seeds[: SHRUNK[side]])

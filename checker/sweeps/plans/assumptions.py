@@ -1,6 +1,6 @@
-"""Turn a model's assumptions, such as "FIFO links", into phrases to store with a sweep's results.
+"""Turn a model's assumptions into phrases, such as "FIFO links", to store with a sweep's results.
 
-A report is made later, without loading the model.
+They must be stored because the later report does not load the model.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def in_words(fault_model: Iterable[str]) -> Iterator[str]:
             continue
         order, *budgets = match.groups()
         yield "FIFO links" if order == "fifo" else "links that may reorder"
-        # A budget that is given by link has phrases of its own.
+        # A fault budget that is set per link is worded separately.
         for budget, nouns in zip(budgets, STORED_NOUNS, strict=True):
             if budget.isdecimal() or budget == "ALL":
                 yield at_most(ALL if budget == "ALL" else int(budget), *nouns)

@@ -1,7 +1,7 @@
 """Caches the compiled models of a user's network, so that later random searches compile nothing.
 
-A search has the network compiled again whenever it learns something new about the nodes. So one
-network has several models.
+One network has several models, because a search recompiles it whenever it learns something new
+about the nodes.
 """
 
 from __future__ import annotations
@@ -34,8 +34,8 @@ class Build(NamedTuple):
 class KeepingBuilder(NetworkBuilder):
     """A builder that caches its models, and starts each search on the first model.
 
-    Use it only if `Sampling.can_keep_models` is true. A step that asks for a rebuild is never
-    memoized, so each search goes through the same models as with a new builder.
+    Use it only if `Sampling.can_keep_models` is true. Each search sees the same series of models as
+    with a new builder, because steps that trigger a rebuild are never memoized.
     """
 
     def __init__(self, system: BuildableNetwork) -> None:
@@ -71,5 +71,5 @@ class KeepingBuilder(NetworkBuilder):
         self.model = None
 
     def may_hide_warning(self) -> bool:
-        """Return whether an earlier search may have withdrawn a warning that this one deserves."""
+        """Return whether reusing this builder may suppress a warning that a new one would give."""
         return self.compiler is not None and bool(self.compiler.openers_without_handler())

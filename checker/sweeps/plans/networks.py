@@ -50,7 +50,8 @@ from .warm import WarmSearch
 
 MAX_SAMPLE_ERRORS = 3
 MAX_SAMPLE_DEATHS = 100
-# Network sizes for measuring costs. A check has no --nodes, and the papers go up to 32 brokers.
+# The network sizes at which message costs are measured. They are fixed, since a check has no
+# `--nodes`. The papers go up to 32 brokers.
 COST_SIZES = range(2, 33)
 
 
@@ -60,9 +61,9 @@ class NetworkSearch(WarmSearch):
     def search(self, options: SamplingOptions) -> Result | None:
         result = super().search(options)
         executors = self.memory.executors or {}
-        # Earlier seeds must not affect the result. But an uncached node state is rebuilt by
-        # replaying inputs, and after too many replays a search stops using live node objects. So if
-        # any state may be uncached, search again with new executors.
+        # Search again with new executors if a node state may have been missing from their caches.
+        # Such a state is rebuilt by replaying inputs, and too many replays change how nodes are
+        # run. Earlier seeds could thus have affected this result.
         objects = (executor.objects for executor in executors.values())
         if any(each.repeated_inputs or len(each.states) >= GRACE_STATES for each in objects):
             self.memory.executors = None
@@ -205,7 +206,7 @@ def plan_network(
 def ship_point(
     target: Target, point: Point, worlds: Sequence[str], properties: Sequence[str]
 ) -> tuple[Callable[[], System], dict[str, object]]:
-    """Return a function that loads one configuration in any process, and the identifying inputs."""
+    """Return a picklable loader of one configuration, and the inputs that its results depend on."""
     world = worlds[0] if worlds else None
     shipped = ship(target, [point])
     system = load_sample(shipped, [point], world).select(properties)

@@ -1,11 +1,11 @@
-"""Verifies that the result rows in a sweep's folder belong to the sweep in its manifest.
+"""Verifies that the results in a folder come from the sweep (set of jobs) that it claims to hold.
 
-A restored cache or a careless copy can put the passing rows of one sweep beside the manifest of
-another. So the manifest lists the keys of the planned jobs. A key is a hash of all that the job's
-row depends on. The key of a job that runs or shrinks a seed is derived from a listed key.
+A restored cache or a careless copy can put one sweep's passing rows beside another's manifest (its
+file of settings). So each row has a *key*, a hash of its job's inputs, and the manifest lists the
+planned keys. The keys of single seeds are derived from those.
 
-In a *span* (adjacent rows with consecutive seeds), only the first and last rows are tested. Rows
-are copied as whole files, and hashing millions of seeds would take longer than the report.
+Of a *span* (adjacent rows with consecutive seeds), only the first and last rows are tested. That
+suffices since rows are copied as whole files, and hashing millions of seeds would be slow.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ def shrunk_failures(tables: Iterable[pa.Table]) -> list[tuple[int, int, str]]:
 
 
 def derives_from(span: Span, *pattern: object) -> bool:
-    """Return whether a span of seeds has the keys that a `Batch` makes from this pattern."""
+    """Return whether the span's first and last keys are the hashes of `pattern` and their seed."""
     ends = signature(*pattern, span.seeds[0]), signature(*pattern, span.seeds[-1])
     return ends == (span.job, span.last_job)
 

@@ -31,8 +31,8 @@ MAX_UNMERGED_TABLES = 64
 # With the parameters and the world, these columns name a probability job that has no result.
 UNSOLVED_NAMES: Final = ("place", "protocol", "readings", "radio", "loss")
 WARNING_COLUMNS: Final = ("warnings", "warning_codes", "warning_subjects")
-# For each list column, the field that groups its items. The shortest item of each group is notable.
-# `verdicts` is included because a reached goal has a length, but no item in `traces`.
+# For each list column, the field by which its items are grouped. The search with each group's
+# shortest trace is listed. `verdicts` is needed for reached goals, which are not in `traces`.
 KINDS = {"traces": "cause", "verdicts": "property"}
 
 

@@ -94,8 +94,8 @@ class Kept:
     """What a process keeps between the seeds of one configuration."""
 
     def __init__(self) -> None:
-        # If true, the process runs only these jobs, and stays inside the model's `imports()`
-        # context, since entering it takes longer than a short search.
+        # Whether the process runs only this sweep's jobs. It then stays inside the model's
+        # `imports()` context, since entering it takes longer than a short search.
         self.owns_process = False
         self.imports = ExitStack()
         self.limit = MemoryLimit()
@@ -147,8 +147,8 @@ class JobChecker(ReportsDeaths, KeepsModels):
 
     def columns(self, result: Result) -> JobRow:
         """Return the columns that hold the result."""
-        # Cache the systems' descriptions only in a warm search, where each `id` stays valid and the
-        # warnings never vary.
+        # The descriptions are cached by `id(system)`. That is safe only in a warm search, which
+        # keeps its systems alive and whose warnings never vary.
         descriptions = {} if self.kept.search is None else self.kept.descriptions
         if id(result.system) not in descriptions:
             descriptions[id(result.system)] = result.system_json()
@@ -232,7 +232,7 @@ def exception_columns(error: Exception) -> JobRow:
 
 
 class GateFacts(NamedTuple):
-    """What a check stores besides its warnings, so that any pass criteria can be applied later."""
+    """The facts, besides warnings, by which a stored check can later be judged in strict mode."""
 
     doubts: Sequence[str] = ()  # the labels of the warnings that fail strict mode
     unlisted: Sequence[tuple[str, str]] = ()  # (label, text) of `notices` that are not `warnings`

@@ -67,7 +67,8 @@ class SweepPlan:
         if self.kind != HUNT:
             explored = {span.job for span in spans if not span.is_search}
             planned["keys"] = [*planned["keys"], *sorted(explored.difference(planned["keys"]))]
-        # Update the counts first. If this run is killed, `report` needs them to see missing jobs.
+        # Store the planned counts before any job runs, so that `report` sees what a kill left
+        # undone.
         counts = {"questions": len(planned["keys"]), SEEDS: record.get(SEEDS, 0), PLANNED: planned}
         if any(manifest.get(name, 0) != value for name, value in counts.items()):
             store.amend(counts)
@@ -173,7 +174,8 @@ def explorations(plan: SweepPlan, store: Store) -> Iterator[Job]:
     spans = store.stored().firsts.values()
     numbers = {span.job: span.number for span in spans}
     explored = {span.number for span in spans if not span.is_search}
-    # If an exploration's row was lost in a damaged file, its random searches still have its number.
+    # An exploration's row may be lost in a damaged file. Its number is then recovered from the rows
+    # of its random searches, with these seeds.
     seeds = {span.seeds.start for span in spans if span.number not in explored}
     taken = set(numbers.values())
     unused = (number for number in count() if number not in taken)

@@ -43,8 +43,8 @@ class WarmSearch:
         self.graphs: dict[int, LazyGraph] = {}  # by the address of the model
         self.memory = Memory(executors={})
         builder.prepare(Uses(widening=True))
-        # The warnings before any run. Warnings only accumulate, so a seed that adds none would have
-        # exactly these in any process.
+        # The warnings before any run. If a seed adds none, its result is the same as in a new
+        # process.
         self.warnings = builder.with_model(lambda model: (*builder.review().warnings(model, None),))
 
     def search(self, options: SamplingOptions) -> Result | None:

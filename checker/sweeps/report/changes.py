@@ -1,8 +1,7 @@
 """Lists the configurations that one protocol fixes or breaks, compared with another protocol.
 
-The terminal report and the HTML page both show these lists. Only *required* properties decide a
-sweep's verdict. So changes in other properties are listed apart, or the counts would contradict the
-verdict.
+The terminal report and the HTML page both show these lists. Changes in optional properties are
+listed separately, since only *required* properties decide whether a sweep passes.
 """
 
 from __future__ import annotations
@@ -88,9 +87,9 @@ def entry_name(row: Row, varied: list[str]) -> str:
 
 
 def overlap_sentence(comparison: Row) -> str:
-    """Return a note that counts the configurations listed twice, or "" if there are none.
+    """Return a note on the configurations that appear in two lists, or "" if there are none.
 
-    Both protocols violate one property in these, while another property is broken or fixed.
+    In those, both protocols violate one property, and another property is broken or fixed.
     """
     both = overview.required_configurations(comparison, "both_violate")
     counts = {

@@ -65,7 +65,7 @@ def status(row: Row, side: str, exception: Row | None) -> str:
     ending = row[f"{side}_ending"]
     if verdict in ("violated", "not-applicable"):
         return str(verdict)
-    # No execution continues after an exception, so a handler that raises has fixed nothing.
+    # An exception ends the execution and may hide a violation, so it cannot count as a fix.
     if ending == "error" or (exception and exception[f"{side}_verdict"] == "violated"):
         return "undecided"
     if verdict is not None:

@@ -153,7 +153,7 @@ def assumption_facts(verdict: SweepVerdict) -> Iterator[Fact]:
         yield Fact(
             "bounds", f"at most {plural(asked['--deviations'], 'deviation')} in an execution"
         )
-    # The command records each reading as a text, and Python as a pair.
+    # Each `--reading` is stored as "name=value" by the command, but as a pair by the Python API.
     pairs = (
         each.split("=") if isinstance(each, str) else each for each in asked.get("reading", ())
     )

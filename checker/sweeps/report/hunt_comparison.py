@@ -1,8 +1,8 @@
 """Compares the failure rates of a modified protocol (a *variant*) and its unchanged *base*.
 
-The rates come from random runs. One seed gives the two protocols different runs, so single runs
-cannot be compared. A difference counts if its 95% interval excludes zero. The test assumes
-independent samples, but both protocols run on the same networks, so it is conservative.
+The rates come from random runs. Only totals are compared, since one seed gives the two protocols
+different runs. A difference counts if its 95% confidence interval excludes zero. That test is
+conservative: it assumes independent samples, though both protocols run on the same networks.
 """
 
 from __future__ import annotations

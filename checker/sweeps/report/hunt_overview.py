@@ -409,7 +409,7 @@ def failure_table(summary: HuntSummary, has_all_hunts: bool = False) -> Table:
     for (name, is_suspected), seeds in sorted(counts.items(), key=lambda item: -item[1].total()):
         cells = []
         for number in (hunt["number"] for hunt in failing):
-            # No configuration lists no_exception, yet all check it.
+            # no_exception is always checked, although no configuration lists it.
             is_skipped = name in checked and name not in entries[number]["properties"]
             cells.append("not checked" if is_skipped else f"{seeds[number]:,}")
         rows.append([f"{name} (suspected)" if is_suspected else name, *cells])

@@ -50,8 +50,8 @@ def summarize_hunt(
 ) -> HuntSummary:
     """Return the hunt's summary.
 
-    `is_brief` skips line coverage, and does not check whether the base protocol fails too in old
-    findings.
+    `is_brief` skips two slow parts: line coverage, and running old findings on the unchanged
+    protocol to see whether it fails too.
     """
     unit = size_column(asked)
     with temporary_database() as database:

@@ -1,8 +1,8 @@
 """Defines a summary class for each kind of sweep (a set of stored checks or random runs).
 
-A summary is a dictionary with public keys: `report --json` prints it, and the Python API returns it
-for a measurement. Each class also declares its keys as attributes. Use the attributes, since mypy
-checks them. A `TypedDict` would not do: the report tells the kinds apart with `isinstance`.
+A summary is a dictionary whose keys are public: `report --json` prints it, and the Python API
+returns it for a measurement. Our code reads the keys as attributes, so that mypy checks them. A
+`TypedDict` would not do, since the report tells the kinds apart with `isinstance`.
 """
 
 from __future__ import annotations

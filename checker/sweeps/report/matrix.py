@@ -1,8 +1,7 @@
 """Builds a table that compares models: a row for each, and a column for each set of assumptions.
 
-A cell lists the properties that fail. Readers would assume that all other properties hold. So a
-cell also says which properties passed, whether by exhaustive check or by sampling, and which were
-never tested.
+A cell lists the properties that fail. Lest readers assume that all others hold, it also says which
+passed an exhaustive check, which only passed random runs, and which were never tested.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 An old folder is converted to a temporary folder in the current format. There are two old formats:
 
-* roamcheck-sweep/1 kept traces in a separate table. Commit e5db5db wrote the column `bounce` but
-  not `world`, and c5a61bd did the reverse.
+* roamcheck-sweep/1 kept traces in a separate table. It may lack one column of network assumptions:
+  `world` (in commit e5db5db) or `bounce` (in c5a61bd).
 * Sweeps of Python networks had only the file `grid.jsonl`.
 """
 

@@ -55,8 +55,8 @@ class SparkReader:
             keys = broadcast(self.session.createDataFrame(table))
             is_job = expr("number = of_number AND seed <=> of_seed")
             jobs = self.jobs
-            # Filter on "job" first. Spark pushes no other filter below the removal of duplicate
-            # rows, which would then shuffle every trace of the sweep.
+            # Select by the column "job" first. It is the only filter that Spark applies before
+            # removing duplicate rows, a step that would otherwise shuffle every trace of the sweep.
             chosen = jobs.join(keys, is_job, "semi").select("job")
             violations = jobs.join(broadcast(chosen), "job", "semi").selectExpr(
                 "job", "number", "seed", "inline(traces)"

@@ -427,7 +427,7 @@ def violation_rates(summary: CheckSummary) -> list[dict[str, Any]]:
 
 
 def varied_first(causes: Sequence[Row]) -> list[Row]:
-    """Return the most frequent cause of each protocol and property, then the second, and so on."""
+    """Reorder `causes`: first the top cause of each protocol and property, then each second one…"""
     seen = Counter[tuple[str | None, str]]()
     ranked = []
     for cause in causes:
@@ -460,8 +460,8 @@ def variant_options(cause: Row) -> list[str]:
 
 def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:
     """Return the command that repeats a random search, to get a suspected failure's trace."""
-    # The `search` command spends half its runs on deviations from the default schedule. A sweep
-    # does that only for seed 0, so other seeds need twice the runs.
+    # `search` spends half its runs on variations of the default schedule, which a sweep tries only
+    # for seed 0. To repeat another seed's random runs, it needs twice as many.
     examples = asked["--examples"] if row["seed"] == 0 else 2 * asked["--examples"]
     options = [
         *(("--set", f"{name}={value}") for name, value in sorted(params.items())),

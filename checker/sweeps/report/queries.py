@@ -192,9 +192,9 @@ HUNT_SIZES = """
            sum(CASE WHEN blame = 'inherited' THEN jobs ELSE 0 END) AS inherited,
            sum(coalesce(steps, 0)) AS steps
     FROM work WHERE searched GROUP BY number, {size} ORDER BY number, {size}"""
-# Counts the seeds and findings for each kind of failure. A finding's `seed` is null. A seed's first
-# ("leading") failure comes from `work`, since rows of release 0.5.0 have no verdicts. An inherited
-# failure is never shrunk, so it does not count as leading.
+# Counts the seeds and findings (rows with a null `seed`) for each kind of failure. `leading_seeds`
+# counts the seeds in which it is the first failure, unless the base protocol has it too, since
+# those are never shrunk. That count reads `work`, since rows of release 0.5.0 have no verdicts.
 HUNT_FAILURES = """
     SELECT number, property, conjunct, suspected,
            sum(jobs) FILTER (WHERE searched) AS seeds, min(seed) AS first_seed,

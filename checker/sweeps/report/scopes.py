@@ -235,7 +235,9 @@ def remarks(scopes: Sequence[Row]) -> Iterator[str]:
 
 
 def verdict_groups(scopes: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
-    """Yield (verdict, scopes, properties): the properties have the verdict in just those scopes."""
+    """Yield (verdict, scopes, properties), grouping properties with a verdict in the same
+    scopes.
+    """
     names = dict.fromkeys(name for row in scopes for name in row["verdicts"])
     for verdict in VERDICTS:
         groups: dict[str, list[str]] = {}

@@ -1,17 +1,17 @@
 """Defines the small tables into which a sweep's result rows are aggregated for its report.
 
 A million seeds have some ten million verdicts, but few distinct ones. So a `Reader` first builds
-*tallies*: equal rows are merged into one, with their count in "jobs" and their lowest "seed". A
-tally may still have several rows with the same keys, so a query must add them up.
+*tallies*: equal rows are merged into one, with their count in "jobs" and their lowest "seed". The
+merging may be partial, so a query must still add up rows with equal keys.
 
-An *exploration* is a configuration's exhaustive check. Besides the tallies, there are:
+An *exploration* is a configuration's exhaustive check. The other tables are:
 
     jobs           the explorations, the slowest random searches, and the first with errors
     explorations   one row per job without a seed
     parameters     one row per exploration and parameter
 
-A hunt (random runs only) has no explorations: its jobs without a seed are shrunk failures. Only its
-tally of convergence times grows with the seeds, since a median needs every value.
+In a hunt (random runs only), the jobs without a seed are shrunk failures instead. Only one table
+grows with the number of seeds: a hunt's convergence times, since a median needs every value.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Decides from its stored rows whether a sweep (checks of many configurations) passes.
+"""Decides whether a sweep (checks of many configurations) passes, from its stored results.
 
-The user's criteria are a `Gate`: strict mode, in which warnings fail, and the warnings to accept.
-Jobs run without a gate, and store what any gate needs. So a later `report` or `--resume` may be
-stricter than the original sweep, or accept other warnings.
+A `Gate` holds the user's criteria: whether warnings fail (strict mode), and which are accepted.
+Jobs know no gate, and store all that any gate needs. So a later `report` or `--resume` may apply
+other criteria.
 """
 
 from __future__ import annotations
@@ -278,7 +278,7 @@ def judge_conclusion(store: Store, gate: Gate) -> SweepVerdict:
 
 
 def json_failures(result: Row) -> list[Failure]:
-    """Return the failed required properties of a JSON result, as those of configuration 0."""
+    """Return the required properties that fail in a JSON result, with configuration number 0."""
     return [
         Failure(0, name, each["length"])
         for name, each in result["properties"].items()
@@ -338,8 +338,8 @@ def by_number(rows: Iterable[JobRow]) -> dict[int, Configuration]:
 def drop_refuted(scopes: Sequence[Configuration]) -> None:
     """Drop each warning that something never happens, if it happens in another passing scope.
 
-    A scope is all networks of one size. The `check` command likewise judges all scopes together, so
-    it does not warn of a move that only the smallest networks never use.
+    A scope is all networks of one size. For example, a move may be impossible only in the smallest
+    networks. The `check` command gives no warning for that either.
     """
     closed = [each for each in scopes if each.code is ExitCode.HOLDS]
 

@@ -106,10 +106,11 @@ class TaskQueue:
         return min(seconds, self.longest_seconds(slots))
 
     def longest_seconds(self, slots: int) -> float:
-        """Return the longest time to plan for a task.
+        """Return the upper limit on a task's planned duration.
 
-        That is MAX_TASK_SECONDS, or more in a long sweep on many slots, which would write too many
-        files. MIN_TASK_SECONDS does not grow, since a short sweep would then leave slots idle.
+        It exceeds MAX_TASK_SECONDS only in a long sweep on many slots, since short tasks would then
+        write too many files. MIN_TASK_SECONDS is never raised, or a short sweep would leave slots
+        idle.
         """
         duration = self.total_cost * self.slowdown() / slots
         return max(MAX_TASK_SECONDS, min(slots / FILES_PER_SECOND, MAX_LOST_SHARE * duration))

@@ -72,8 +72,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 # Up to this many rows, reading them here is faster than starting a Spark job.
 MAX_DRIVER_ROWS = 20_000
-# With fewer task slots than this, reading files here is faster than having Spark list and read
-# them.
+# If Spark can run fewer tasks than this at once, this process reads the files faster by itself.
 READING_SLOTS = 32
 MAX_MANIFEST_BYTES = 1 << 30  # large, since a manifest lists a key for each configuration
 LINES = "grid.jsonl"
@@ -237,10 +236,10 @@ class LocalStore(Store):
             raise
 
     def read_files(self, files: Sequence[Path]) -> None:
-        """Read the files in this process, and add their results to `totals`.
+        """Read the files in this process, and add each query's result for them to `totals`.
 
-        All queries that have read none of the files are answered at once, since opening a file
-        costs as much as reading most of its columns.
+        One pass serves all queries that still need these files, since opening a file costs as much
+        as reading most of its columns.
         """
         unread = set(files)
         queries = [each for each, done in self.totals.items() if all(map(unread.isdisjoint, done))]
@@ -297,7 +296,7 @@ class LocalStore(Store):
         A retried job has several rows. A result wins over an error, and then the latest attempt
         wins. Raises FileError for a damaged file.
         """
-        # A span that Spark found lacks its file, so read its group of files again in this process.
+        # Spans that Spark found do not name their file. Reread those files here to learn it.
         while unplaced := {span for span, _ in self.stored().superseded if span.file is None}:
             self.memo = None
             results = self.totals[self.span_query]

@@ -41,8 +41,8 @@ COLUMNS = (
     *("longest_queue", "highest_version", "filters", "events"),
     *("fails_with", "passes_with", "still_growing"),
 )
-# The number of seeds in a block. Each block offers one more failure of each kind for shrinking,
-# which costs about fifty runs.
+# Seeds are grouped into blocks of this size. Each block's lowest failure of each kind may be
+# shrunk, which costs about fifty runs.
 BLOCK_SEEDS = 2048
 OLD_FACTS = ["number", "seed", "warnings", "unjudged", "supported", "refuted"]
 
@@ -82,8 +82,8 @@ class Tally:
     # What the seeds without an error have tested, by configuration.
     totals: dict[int, HuntTotals] = field(default_factory=partial(defaultdict, HuntTotals))
     notes: set[tuple[int, str]] = field(default_factory=set)  # each with its configuration
-    # By configuration and node attribute: the most times that a run repeated one move with the
-    # attribute still growing.
+    # Node attributes that kept growing while a run repeated one move. Maps (configuration,
+    # attribute) to the highest number of repeats.
     still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
     has_old_rows: bool = False  # whether some seed has no facts that this release can read
     findings: list[JobRow] = field(default_factory=list)
@@ -282,9 +282,9 @@ def tally_tables(tables: Iterable[pa.Table]) -> Tally:
 
 
 def stored_threshold(row: JobRow) -> Row | None:
-    """Return how many repeats of one move make a finding fail, and how many let it pass.
+    """Return a finding's threshold: with how many repeats of one move it fails, and it passes.
 
-    Return None if the failure needs no long series of repeats.
+    Return None if the failure does not need many repeats.
     """
     if row.get("fails_with") is None:
         return None

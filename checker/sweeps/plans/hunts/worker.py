@@ -56,7 +56,7 @@ class SeedRunner(ReportsDeaths, SharesSetup):
 
     @abstractmethod
     def isolation(self, number: int) -> AbstractContextManager[object]:
-        """Load a configuration, and return the context in which its code must run (`imports`)."""
+        """Load a configuration, and return the context that makes its user's modules importable."""
 
     @abstractmethod
     def seed_columns(self, number: int, seed: int) -> JobRow: ...
@@ -266,7 +266,7 @@ def run_columns(run: HuntRun) -> JobRow:
 def fact_columns(
     seed: int, facts: RunFacts, of_guards: Sequence[CodedWarning], notes: Sequence[str] = ()
 ) -> JobRow:
-    """Return the columns that hold a run's facts and warnings.
+    """Return the columns that store what a run has tested (`facts`), and its warnings.
 
     The verdict reads `gate_facts`. The other columns repeat parts of it for users' queries.
     """

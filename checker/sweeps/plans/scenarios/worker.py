@@ -74,8 +74,8 @@ class ScenarioSearch(WarmSearch):
         self.tables.hide_results()
         self.coverage.executed = self.initial_lines
         result = super().search(options)
-        # If a user's variant has its own cache, a hit may have skipped lines that this seed would
-        # cover. None makes the caller search from scratch.
+        # A cache in the user's code may have skipped lines that this seed should cover. Return None
+        # then, so that the caller searches from scratch.
         guards = self.scenario_builder.guards
         return None if guards and (guards.shared.cached or guards.shared.harmless) else result
 

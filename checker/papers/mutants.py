@@ -1,8 +1,8 @@
 """Plant one-line bugs (mutants) in the papers' algorithms, to show that the properties catch bugs.
 
-A mutant is *killed* on a bundled scenario if it violates a property that otherwise holds, or makes
-a step raise ("step-failed"). It is *equivalent* if it leaves every scenario's state graph
-unchanged.
+A mutant is *killed* (caught) if, in a bundled scenario, it violates a property that otherwise
+holds, or raises an exception ("step-failed"). It is *equivalent* if it leaves every scenario's
+state graph unchanged.
 
 `mutants.toml` defines the mutants and `kills.toml` records their kills. Mutants that only send
 redundant messages are omitted, because no property limits the number of messages.

@@ -57,11 +57,11 @@ FILTER_KINDS = (SUBSCRIBE, UNSUBSCRIBE)
 OPTIONAL_KINDS = (PUBLISHER_MOVE, *FILTER_KINDS, JOIN)
 DEFAULT_KINDS = (CLIENT_MOVE, LINK_DOWN, MIGRATE, MERGE, DURABLE, VOLATILE)
 # If the brokers build the overlay from heartbeats, these kinds of move are allowed, and are the
-# default. Such brokers migrate and merge by themselves, so those moves are left out.
+# default. Such brokers choose their own links, so migrations and merges are left out.
 HEARTBEAT_KINDS = (CLIENT_MOVE, LINK_DOWN, DURABLE, VOLATILE, LINK_UP)
 LINK_KINDS = (LINK_DOWN, LINK_UP)
 Action = tuple[int, int, int]  # kind, subject, target or NONE
-# Each broker's next hop towards its leader, or NONE for a leader. Parents precede their children,
+# Each broker's parent, or NONE for the root (*leader*) of a tree. Parents precede their children,
 # except in heartbeat overlays, where names determine the leader.
 Parents = tuple[int, ...]
 Radio = tuple[tuple[int, int], ...]  # pairs of brokers in radio range
@@ -99,7 +99,7 @@ class ScenarioSize:
 
     @property
     def units(self) -> int:
-        """The number of moves plus publications, which the scenario puts in a partial order."""
+        """The number of moves plus publications. These *units* are what the scenario orders."""
         return self.moves + self.events
 
 
@@ -259,10 +259,10 @@ def renamed_placements(candidate: Candidate, renaming: Renaming) -> Placements:
 
 
 def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | None:
-    """Return the renamings that leave the placement of clients and events unchanged.
+    """Return the renamings under which each client and event keeps its broker and filters.
 
-    Return None instead if some renaming makes the placement lexicographically smaller. With
-    `rooted`, a renaming must map tree roots to roots.
+    Return None if some renaming makes that placement lexicographically smaller, since the candidate
+    is then not canonical. With `rooted`, a renaming must map tree roots to roots.
     """
     size = candidate.size
     original = (candidate.subscribers, candidate.publishers, candidate.events)
@@ -336,8 +336,8 @@ def to_scenario(candidate: Candidate, name: str = "enumerated", title: str = "")
     from roamcheck.spec.filters import parse_filter
 
     brokers = [f"b{b + 1}" for b in range(candidate.size.brokers)]
-    # The scenario moves for each element of the order: first the actions, then the publications.
-    # Moving a client takes two moves, detach and attach, so a successor waits for the attach.
+    # The list of `ScenarioMove`s for each unit: first the actions, then the publications. Moving a
+    # client takes two moves, detach and attach, so a successor waits for the attach.
     units = [scenario_moves(k, action, brokers) for k, action in enumerate(candidate.moves)]
     units += [
         (ScenarioMove(f"publish-e{e + 1}", "publish", event=f"e{e + 1}"),)

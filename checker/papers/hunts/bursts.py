@@ -1,6 +1,7 @@
 """Make random test runs that repeat one move until a size limit in the user's protocol is reached.
 
-Such a *burst* fills a window or wraps a counter, which a usual run never does. It has four parts:
+A *move* is an outside action, such as publishing. A *burst* of them can fill a buffer or wrap a
+counter, which a usual run never does. It has four parts:
 
 1. An *obstacle*, such as a subscriber that is away, keeps the network from clearing its backlog.
 2. The move is repeated.
@@ -56,12 +57,13 @@ PATTERNS = (
     Pattern(("unsubscribe",), "cut"),
     Pattern(("unsubscribe",)),
 )
-# The fraction of CROWD and FILTERS bursts that get the greatest length, and so pass every limit. It
-# is high because such bursts are few.
+# The fraction of CROWD and FILTERS bursts that get the greatest length, and so exceed every size
+# limit. It is high because few seeds make such bursts.
 FULL_WIDTH_SHARE = 0.7
 # A burst with more repetitions than this has only one kind of move and the fewest nodes, for speed.
 LONG_BURST = 66
-# A run adds a further burst only if both its moves so far and the burst's length are below this.
+# A run may add another burst only while its count of moves and the burst's length are both below
+# this.
 ENOUGH_MOVES = 50
 RACES = ((), (), ("link-down",), ("client-move",), ("any",), ("any",) * 4)
 # Every event of a burst matches this filter, so that each one lengthens a subscriber's queue.
@@ -191,7 +193,7 @@ class BurstDriver(ScenarioDriver):
                     self.take(("detach", s, ""))
             case "cut" if "link-down" in self.kinds and "merge" in self.kinds:
                 self.attempt("link-down")
-            case "busy":  # block events at the subscriber's broker, filter changes elsewhere
+            case "busy":  # stall the subscriber's broker; for filter changes, another
                 others = [b for b in self.brokers if b != home] or [home]
                 self.deaf = home if self.pick(pattern.kinds) == "publish" else self.pick(others)
             case "slow":
@@ -268,7 +270,7 @@ class BurstDriver(ScenarioDriver):
             self.take(("attach", client, self.pick(self.brokers)))
 
     def work(self) -> None:
-        """Take the protocol's steps, except for those that the obstacle holds back."""
+        """Take the protocol's steps, except those blocked by a node that has stopped reading."""
         network = self.network
         for _ in range(network.patience() if self.deaf else 0):
             steps = [step for step in network.enabled if not self.is_held(*step)]

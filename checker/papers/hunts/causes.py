@@ -1,10 +1,10 @@
 """Name the cause of a failing random run, so that thousands of failures fall into a few groups.
 
-The run has already been shrunk to a small scenario. For a published protocol, the cause is a
-minimal set of *amended readings*, which are optional corrections to the papers' pseudocode, that
-removes the failure. It is not enough that the same run passes with a correction: one more message
-shifts the schedule, and may hide a race without fixing it. So the scenario is searched for any
-schedule that still fails.
+The run has already been shrunk to a small scenario. For a published protocol, we look for a minimal
+set of corrections to the papers' pseudocode (*amended readings*) that removes the failure. That set
+is the cause. It is not enough that the same run passes with a correction: one more message shifts
+the schedule, and may hide a race without fixing it. So the scenario is searched for any schedule
+that still fails.
 
 Other failures are grouped by the kinds of move that they need, such as a client's move or a crash.
 """
@@ -62,7 +62,8 @@ def cause_of(system: ScenarioSystem, run: BrokerRun) -> Cause:
 def functions_run(system: ScenarioSystem, run: BrokerRun) -> tuple[str, ...]:
     """Return the names of the user's functions that a replay of the run calls.
 
-    The replay uses a new model, in which the only earlier calls set up the initial subscriptions.
+    The replay uses a new model, so calls from other runs do not count. Calls that set up the
+    initial subscriptions do.
     """
     if system.config.variant is None:
         return ()
@@ -96,7 +97,7 @@ def amendments(system: ScenarioSystem) -> dict[str, str]:
     config = system.config
     if config.protocol == REPAIRED or config.variant is not None or system.mutant is not None:
         return {}
-    # The journal paper's `flush` never returns. The technical report's version is its amendment.
+    # In the journal paper, `flush` never returns. The technical report corrects it.
     names = {reading.name for reading in READINGS if reading.amended} | {"flush"}
     return {
         name: AMENDED.value(name)
@@ -121,7 +122,7 @@ def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
     if not needed or not removes(needed):
         return {}
     previous = None
-    while needed != previous:  # a reading may have been needed only to make up for another
+    while needed != previous:  # repeat: dropping one correction may make another needless
         previous = needed
         for name in reversed(previous):
             others = {other: value for other, value in needed.items() if other != name}

@@ -1,9 +1,10 @@
 """Confirm the failure of a random run with the exhaustive checker's model.
 
 Random runs use a separate, faster executor. So a failing run is shrunk to a small scenario, and its
-steps are translated to that scenario's compiled model. For a run that never became quiescent, the
-model is searched for a fair cycle. This module also tests whether the scenario still fails with
-another version of the protocol, such as the *base*: the protocol without the user's changes.
+steps are translated to that scenario's compiled model. If the run never became quiescent, the model
+is searched for a fair cycle: an endless loop that starves no step. This module also tests whether
+the scenario still fails with another version of the protocol, such as the *base*: the protocol
+without the user's changes.
 """
 
 from __future__ import annotations
@@ -102,7 +103,7 @@ def lasso_within(
             found = find_violations(space, model.properties[PROPERTY], steps[:end], states, loop)
             if not isinstance(found, str):
                 return Counterexample(0, steps[:end], loop, found[0])
-            first_visits.clear()  # restart: numbers may rise unevenly in a cycle's first turns
+            first_visits.clear()  # restart: numbers may rise unevenly in the first repeats
         after = fire(model, model.steps[steps[end]], states[end])
         assert not isinstance(after, Disabled)
         states.append(after)
@@ -112,8 +113,8 @@ def lasso_within(
 def may_fail(model: Model, run: BrokerRun) -> bool:
     """Return whether the run's failure may persist in `model`, another version of the protocol.
 
-    The search is bounded. An exception or an endless run counts as the failure too, since either
-    may keep the search from the state that failed before.
+    The search is bounded. An exception or an endless run also gives True, since either may stop the
+    search before it reaches the original failure.
     """
     assert run.failure is not None
     model = with_property(model, run.failure.property)

@@ -2,8 +2,9 @@
 
 The data are *pairs*: one run of the changed protocol (the variant) and one of the original (the
 base), with the same moves. The relative change is the ratio of the two totals, since a mean of
-ratios would give tiny runs too much weight. Its confidence interval comes from the jackknife.
-Traffic is skewed, so with few pairs the delta method would give too narrow an interval.
+ratios would overweight tiny runs. Its confidence interval comes from the jackknife, which leaves
+out one pair at a time. The usual formula (the delta method) is too narrow for a few pairs of skewed
+data.
 
 The summary is JSON, so that `search` and the report of a sweep print the same figures.
 """

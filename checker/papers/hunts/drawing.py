@@ -4,8 +4,8 @@
 fault and *move* (an action of the environment, such as a link failure). `Hunt` holds the bounds of
 all runs, and `RunPlan` the probabilities for this one.
 
-A *wide* run uses many filters. A *long* run mostly repeats a few kinds of move, its *habit*, so
-that queues and counters grow. A *calm* run is a long run without races.
+A *wide* run uses many filters. A *long* run has hundreds of moves, mostly of a few kinds (its
+*habit*), so that queues and counters grow. A *calm* run is a long run without races.
 """
 
 from __future__ import annotations
@@ -30,17 +30,18 @@ T = TypeVar("T")
 # Networks of up to this many brokers find most bugs soonest, so they get half of the running time.
 SMALL = 6
 FIXED_COST = 2  # a run's time is roughly proportional to its number of brokers plus this
-# The fraction of runs above SMALL that is reserved for the largest size, which some bugs need.
+# Of the runs with more than SMALL brokers, this fraction is reserved for the largest size, which
+# some bugs need.
 LARGEST_SHARE = 0.25
 INITIAL_FILTERS = (*[("f1",)] * 4, ("f2",), ("f2",), ("f1", "f2"), ("f1", "f2"), FILTER_NAMES, ())
 SLOW_SPEED = 0.03  # the probability that a slow step is taken when it is drawn
 HANDSHAKE_PROGRESS = (
-    0.8  # the probability that a flapping link lasts for another attempt to deliver
+    0.8  # the probability that `flap` tries another delivery before it cuts the link
 )
 MOVE_ATTEMPTS = 12  # the number of tries to draw a move, since a drawn move may be disabled
-# Once a fault is due, it is tried before each step with a probability between these bounds. 0 or 1
-# would exclude schedules. The lowest lets a fault strike at the end of a long flood of messages.
-# The highest lets faults hit both a message and its retransmissions.
+# A fault that is due is tried before each step, with a probability between these bounds. With 0 or
+# 1, some schedules could never occur. The lowest lets a fault strike at the end of a long flood of
+# messages. The highest lets faults hit both a message and its retransmissions.
 LEAST_FAULT_CHANCE = 0.03
 MOST_FAULT_CHANCE = 0.6
 FAULT_CHANCE_PER_WEIGHT = 0.2
@@ -95,7 +96,8 @@ def lengthened(hunt: Hunt, plan: RunPlan, seed: int) -> tuple[Hunt, RunPlan]:
         subscribers=subscribers and subscribers[:3],
         moves=range(LONG_MOVES, LONG_MOVES + 1),
     )
-    # Give every kind of move some weight, since only one kind may expose what has grown too large.
+    # Give every kind of move some weight, since an overflow may show only after one particular
+    # kind.
     weights = {kind: max(weight, 1) for kind, weight in plan.weights.items()}
     # Merge often, since no queue or counter grows while the nodes cannot reach each other.
     weights["merge"] = max(WEIGHTS)
@@ -134,7 +136,8 @@ def size_weights(sizes: range) -> list[float]:
 
 def draw_setup(hunt: Hunt, plan: RunPlan, rng: Random) -> Setup:
     (size,) = rng.choices(hunt.brokers, cum_weights=size_weights(hunt.brokers))
-    # Tables are sorted by name, so the names must not follow the shape of the tree.
+    # Shuffle the names. Brokers sort their tables by name, which must not always match the order in
+    # the tree.
     brokers = rng.sample(numbered("b", size), size)
     trees = min(size, int(plan.trees)) if "merge" in hunt.kinds else 1
     leaders = rng.sample(range(1, size), trees - 1)
@@ -207,8 +210,8 @@ class ScenarioDriver:
     def draw_faults(self, free: Free) -> dict[str, list[int]]:
         """Return when each fault becomes due, as a sorted list for each kind of fault.
 
-        A time is a value of `moves_left`. If all faults were due from the start, the first few
-        messages would use up the budget.
+        Times are values of the countdown `moves_left`. If all faults were due from the start, they
+        would all hit the first few messages.
         """
         budgets = {"lose": free.losses, "repeat": free.repeats}
         if not any(budgets.values()):
@@ -221,7 +224,7 @@ class ScenarioDriver:
     def run(self) -> None:
         """Make all the moves, mixed with protocol steps, and then run until quiescence."""
         network = self.network
-        # Nothing is promised to a client that stays away, so all come back in the end.
+        # All clients return in the end, since no delivery to an absent one is required.
         while (self.moves_left or network.away) and not network.is_over:
             if network.away and (not self.moves_left or self.random() < self.plan.returning):
                 self.take(("attach", self.pick(network.away), self.broker()))
@@ -444,6 +447,6 @@ class LongDriver(ScenarioDriver):
 class CalmDriver(DriverAtRest, LongDriver):
     """A driver for a long run that waits for quiescence after each move, and so has no races."""
 
-    # Fewer than in `LongDriver`: subscribers have one filter here, so fewer events match, but their
-    # queues must still exceed 256.
+    # Fewer final moves than in `LongDriver`, which leaves more for the habit. Subscribers have only
+    # one filter here, but their queues must still exceed 256 events.
     last_moves = 10

@@ -85,7 +85,9 @@ class SeedFinding(Finding):
         return self.scope or super().source()
 
     def priority(self) -> tuple[bool, bool, bool, int]:
-        """Return a sort key: first violations, then a variant's own, then short traces."""
+        """Return a sort key that favours violations, then the variant's own failures, then short
+        traces.
+        """
         trace = self.trace
         length = 0 if trace is None else trace.length
         return not self.outcome.failed, trace is None, self.blame != "own", length
@@ -100,8 +102,8 @@ class SeedFinding(Finding):
         facts: list[str] = []
         if self.base is not None:
             facts.append(Fact("base", f"{self.scenario.protocol} {BLAME_TEXTS[self.base]}"))
-        # The cause is a mere detail unless it names a correction that removes the failure.
-        # Otherwise it only lists moves that the trace shows anyway.
+        # Give the cause prominence only if it names a correction that removes the failure. Other
+        # causes just list moves that the trace shows anyway.
         cause = Fact("cause", self.cause_sentence(), is_detail=not self.cause.readings)
         burst = [Fact("burst", self.threshold.describe())] if self.threshold else []
         return [*facts, cause, *burst, Fact("found", self.shrinkage())]
@@ -185,8 +187,8 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
 
     def unjudged(self, run: BrokerRun) -> list[str]:
         missed = set() if run.has_owed else {*NEED_OWED_EVENT}
-        # A run that was cut off has not tested these properties, even if it was quiescent earlier:
-        # a later move may have started a livelock.
+        # A run that was stopped while busy has not tested the properties that need quiescence.
+        # Earlier quiescence does not count, since a later move may have started a livelock.
         if run.is_cut_off or not run.has_rested:
             own = (prop.name for prop in self.hunter.checks.own_at_rest)
             missed = {*AT_REST, *NEVER_AT_REST, *own}
@@ -269,8 +271,8 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
         best = tried
         return True
 
-    # A burst has LENGTH repeats, of two moves each if they are round trips. So a length in this
-    # range means that the failure ended round trips early. Such a failure usually needs all the
+    # A full burst has LENGTH moves, or twice as many if each move is undone again. A length in
+    # between means that the failure ended the burst early. Such a failure usually needs all the
     # moves, so first try just one fewer.
     is_cut_short = LENGTH < burst.length < 2 * LENGTH
     if is_cut_short and not fails(burst.length - 1):
@@ -309,9 +311,9 @@ def confirmed(
 
 
 def with_steps_of(first: Trace | None, found: PropertyResult) -> PropertyResult:
-    """Return `found`, with its trace rebuilt from `first` if both have the same steps.
+    """Return `found`, reusing the steps of the trace `first` if its own trace has the same ones.
 
-    The two traces then share their steps and any data cached for them.
+    Data cached for those steps is then computed only once.
     """
     own = found.trace
     if first is None or own is None or first.violation is None or own.violation is None:

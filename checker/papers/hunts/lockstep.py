@@ -1,6 +1,7 @@
-"""Make random runs in which different protocols meet the same moves and races for the same seed.
+"""Make random test runs that are comparable between protocols: one seed gives all of them the same
+outside actions (*moves*) and races.
 
-The usual driver picks each step from the pending ones, so one more message changes all that
+A usual run picks each step at random from the pending ones, so one more message changes all that
 follows. Here time passes in *rounds*. A hash of the seed decides which links are slow in each
 round, and the other links deliver all that they held when the round began.
 
@@ -70,7 +71,7 @@ class LockstepDriver(ScenarioDriver):
                 network.take(step)
 
     def broker(self) -> str:
-        """Return a broker for a move, without aiming at the protocol's pending messages."""
+        """Choose a broker for a move. Ignore pending messages, since they differ by protocol."""
         return self.pick(self.recent[-4:] if self.is_aimed() else self.brokers)
 
     def flap(self, action: str, u: str, v: str) -> None:
@@ -82,8 +83,8 @@ class LockstepHunter(Hunter):
 
     def run(self, seed: int, waived: frozenset[str] = frozenset()) -> BrokerRun:
         rng = Random(seed)
-        # Use "swarm" plans. Plans drawn by Hypothesis repeat, so the seeds would not be independent
-        # samples.
+        # Draw each run's probabilities with the "swarm" strategy. Hypothesis would repeat its
+        # choices, so the seeds would not be independent samples.
         plan = plan_of("swarm", seed, rng)
         network = self.start(draw_setup(self.hunt, plan, rng))
         self.latest = LockstepDriver(self.hunt, plan, rng, network, seed)

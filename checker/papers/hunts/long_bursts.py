@@ -27,8 +27,9 @@ from .plans import UNIFORM
 from .runs import BrokerRun, LongBurst, Placement, RunStep, Setup, is_move
 from .universe import FILTER_NAMES, PUBLISHERS
 
-# These kinds of move alternate with their reverse, such as subscribe and unsubscribe. A variant's
-# field may count only one direction, so while such a field changes, each repeat makes both moves.
+# These kinds of move alternate with their reverse, such as subscribe and unsubscribe. A counter in
+# the variant may count only one of the two. So while the variant's fields keep changing, each
+# repeat makes both moves.
 ROUND_TRIPS = "subscribe", "client-move", "publisher-move", "migrate"
 
 
@@ -96,8 +97,8 @@ class LongBurstDriver(BurstDriver):
         """Make a few moves after the burst, since a wrong counter may do harm only then."""
         self.repeat(("publish", "client-move", "publish"))
         if "subscribe" in self.kinds:
-            # Subscribe while detached, so that brokers can tell the change only from a version
-            # number.
+            # Subscribe while detached. Brokers can then detect the change only by its version
+            # number, which the burst may have overflowed.
             if "client-move" in self.kinds:
                 self.take(("detach", self.actor, ""))
                 self.work()
@@ -106,7 +107,7 @@ class LongBurstDriver(BurstDriver):
             self.work()
 
     def counted_moves(self) -> Iterator[int]:
-        """Yield before each move, until more repeats would show nothing new or take too long."""
+        """Yield once for each move to make. Stop if the state recurs, or the run gets too long."""
         network = self.network
         recent: deque[Snapshot] = deque(maxlen=2)  # the states before the last two repeats
         for _ in self.repeats:
@@ -124,8 +125,8 @@ class LongBurstDriver(BurstDriver):
     def snapshot(self) -> Snapshot:
         """Return the state of the nodes that this burst could bring to a limit."""
         network = self.network
-        # Usually leave out the clients, which record every event and so always change. Their state
-        # matters only if a failing link will return those events to the sender.
+        # Usually leave out the clients, which record every event and so always change. Include them
+        # if the burst ends in a link failure, which returns the events to their sender.
         nodes = network.nodes if self.pattern.ending == "link-down" else self.brokers
         return Snapshot([*self.own_values()], [*map(network.value, nodes)])
 

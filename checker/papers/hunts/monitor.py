@@ -69,8 +69,8 @@ class Checks:
         self.is_framed = layout.framed
         self.declared = universe_of(layout)
         self.is_well_formed = p.message_validator(self.declared, layout.rules.names_subscribers)
-        # Each entry is a broker's table rows for one subscriber, which have passed the checks. The
-        # same rows recur at many brokers, and need no second check.
+        # A cache of the table rows (of one broker, for one subscriber) that have passed the checks.
+        # The same rows recur at many brokers, and need no second check.
         self.valid_rows: set[object] = set()
         # A callback that `VariantReach` sets to watch a run. It gets a node's new state and its
         # previous state, or None if that is unknown.
@@ -158,8 +158,8 @@ class Monitor:
     def changed_subjects(self, nodes: Iterable[str], ends: Sequence[Channel]) -> set[Subject]:
         """Return the nodes and links that a step has changed. Call this before updating `brokers`.
 
-        A broker that has only forwarded a message is unchanged. The links in `ends` always count,
-        since their channels have changed. So does None, which stands for the whole network.
+        A broker that has only forwarded a message is unchanged. The result always includes the
+        links in `ends`, whose channels have changed, and None, which stands for the whole network.
         """
         slots = self.slots
         names = [name for name in nodes if slots[name].own is not self.brokers.get(name)]
@@ -291,7 +291,7 @@ class Monitor:
                 self.require("same-matching", violation)
 
     def at_rest(self) -> None:
-        """Check the properties that must hold in a quiescent state, since any could be the last."""
+        """Check the properties of quiescent states. The run could end in any such state."""
         if self.checks.own_at_rest:
             self.check_own(self.checks.own_at_rest)
         view = OverlayView(self.slots[ENVIRONMENT_SLOT], self.brokers)
@@ -334,7 +334,9 @@ def new_rows(table: Rows, old: Rows) -> Rows:
 
 
 def with_new_entries(routing: Rows, old: Rows) -> set[str]:
-    """Return the subscribers that have a new routing entry, or all if an entry is there twice."""
+    """Return the subscribers with an entry in `routing` that is not in `old`. If `routing` has a
+    duplicate entry, return all its subscribers.
+    """
     entries = set(routing)
     if len(entries) == len(routing):
         entries.difference_update(old)

@@ -1,8 +1,8 @@
 """Infer which message fields carry whole events, so that traffic can be measured in bytes.
 
-A batch of events and a batch of receipts both hold event ids, but only the first includes the
-events' bytes. So a run is observed. A field is a *carrier* if a node first learns of an event from
-it, and then accepts, queues or forwards the whole event.
+In the model, a message holds only event ids. An id may stand for the event with all its bytes, or
+merely name it, as in a receipt. To tell which, we observe a run. A field is a *carrier* of whole
+events if a node first learns of an event from it, and then accepts, queues or forwards that event.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Payloads:
         self.events = layout.rules.matching
         self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *layout.protocol.returns)}
         self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event
-        # For each field, the fields from which its senders learned of its events.
+        # Maps a message field to the fields from which its senders had learned of the events in it.
         self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)
 
     def count(self, message: Any) -> int:
@@ -41,8 +41,7 @@ class Payloads:
                     yield (type(message), field.name), text
 
     def before_receipt(self, node: Any, message: Any) -> None:
-        """Record, for each event that the message names, the field from which the node learns of
-        it.
+        """Record which field of the message tells the node of each event.
 
         Skip an event whose id the node already stores, unless the field is a known carrier: the
         message probably just requests that event.

@@ -2,7 +2,7 @@
 
 Runs that are all drawn alike rarely reach an extreme, such as a long chain of brokers. So each run
 has a *plan*, which leaves out some kinds of move and exaggerates the rest (swarm testing). A plan
-is encoded as digits, each of which selects an entry of a table.
+is encoded as digits, each of which picks one setting from a table of choices.
 """
 
 from __future__ import annotations

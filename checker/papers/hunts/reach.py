@@ -1,9 +1,9 @@
 """Find the lines, functions and size limits in a user's protocol code that random runs never reach.
 
 Tracing every line in every run would be slow, so a process stops tracing a line once it has run it.
-Each run thus reports what no run in its process has reached so far. The final result is the
-intersection of all reports, which does not depend on how seeds are divided among processes. Most
-reports are equal, as a distributed sweep needs.
+So a run cannot tell which lines it reached itself. It reports the lines that its process has not
+reached yet. The final result is the intersection of all reports, however the seeds are divided
+among processes. Most reports are equal, which a sweep across many machines needs.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ class VariantReach:
     def forget_unjudged(self, judged: Callable[[], BrokerRun]) -> None:
         """Record coverage only for the part of the latest run in which all properties were checked.
 
-        This discards the run's new coverage, and calls `judged` to replay that part.
+        This discards the run's new coverage. `judged` then replays that part, to record it again.
         """
         if self.recorder.lines == self.earlier_lines and self.gauge.near == self.earlier_near:
             return
@@ -125,7 +125,7 @@ class VariantReach:
         return recorded(self.recorder, traced, partial(function, *arguments, **keywords))
 
     def guarded_call(self, where: str, function: Callable[..., Any], arguments: Any) -> Any:
-        """Call `function` under the purity guards, and trace only it, since the guards are slow."""
+        """Call `function` with the checks for side effects. Trace it, but not those slow checks."""
         return LinkedVariant.call(self.variant, where, partial(traced, function), arguments)
 
     def warnings(self) -> Iterator[CodedWarning]:

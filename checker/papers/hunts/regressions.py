@@ -3,7 +3,7 @@
 A failure that the unchanged protocol (the *base*) shares is *inherited*. It ends the run early, and
 may hide a regression. The published protocols fail in nearly every long run, so:
 
-* The run counts as coverage only up to its last fully checked state (`JudgedPart`).
+* Code counts as tested only up to the run's last fully checked state (`JudgedPart`).
 * If the failure leaves the network intact, the run continues without the failed property. That can
   reveal a regression, but adds no coverage.
 * A run with very many moves is repeated without races (`is_calm`), which the base usually survives.
@@ -23,8 +23,9 @@ from .hunter import Hunter
 from .reach import VariantReach
 from .runs import BrokerRun
 
-# The properties that a run may continue without, since they concern only received events. After any
-# other failure, routes are wrong or events are astray, so what else breaks is a matter of chance.
+# A run may continue after violating one of these properties, since they concern only received
+# events. After any other failure, routes are wrong or events are astray, so what else breaks is a
+# matter of chance.
 WAIVABLE = frozenset({"no-duplicate", "publisher-order", "no-replay", "no-phantom"})
 
 
@@ -41,7 +42,9 @@ def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> Bro
 
 
 def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., BrokerRun]) -> BrokerRun:
-    """Return the run that `draw` makes, with its regressions or else its inherited failures."""
+    """Make a run with `draw`, and keep only regressions in its `failures`. If it has none, move its
+    failures to `inherited`.
+    """
     draw = partial(recorded_run, hunter, draw)
     run = draw() if reach is None else reach.watch(draw)
     own = own_failures(hunter, run)

@@ -51,10 +51,11 @@ class Setup:
 
 
 class JudgedPart(NamedTuple):
-    """The prefix of a run in which every property was fully checked: all of it, if it passes.
+    """The first part of a run, in which every property was fully checked.
 
-    Otherwise the prefix ends at the last quiescent state with no client away and nothing queued,
-    since an event dropped from a queue is noticed only when its subscriber returns.
+    For a passing run, this is the whole run. Otherwise it ends at the last quiescent state with no
+    client away and nothing queued, since an event dropped from a queue is noticed only when its
+    subscriber returns.
     """
 
     length: int = 0
@@ -79,7 +80,7 @@ class BrokerRun(HuntRun):
     at_rest: tuple[int, ...] = ()  # in a shrunk run, the indices of moves that await quiescence
     has_rested: bool = True  # whether it was quiescent after a protocol step, or at its end
     is_cut_off: bool = False  # whether it was stopped while still busy, without a failure
-    has_owed: bool = True  # whether a quiescent state owed an attached subscriber an event
+    has_owed: bool = True  # whether an attached subscriber was due an event at quiescence
     peaks: Peaks | None = None
     judged: JudgedPart = field(default_factory=JudgedPart)
     inherited: tuple[Failure, ...] = ()  # failures that the unchanged protocol has too

@@ -1,9 +1,9 @@
 """Execute the steps of a random test run by changing its state in place, without a full model.
 
-The rules are the exhaustive checker's, from `model/papers/`. Actions of the environment (*moves*)
-use its `ScenarioAction`s. Rare steps, such as losses, use its `Step`s, compiled on first use. Three
-frequent steps call the node directly: delivering a message, returning one to its sender, and
-noticing a failed link.
+The steps are defined in `model/papers/`, as for the exhaustive checker. An action of the
+environment (a *move*) runs as a `ScenarioAction`. A rare step, such as a loss, is compiled to a
+`Step` on first use. Three frequent steps call the node directly: delivering a message, returning
+one to its sender, and noticing a failed link.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ def compile_step(layout: ScenarioLayout, step: RunStep) -> Step | None:
 
 
 class InPlace(StepExecution):
-    """Executes one step after another on the same slots. The papers' nodes never branch.
+    """Executes steps by changing one state in place. Each step has only one possible outcome.
 
     After a step, `called` has the nodes that it may have changed, `ends` the link ends whose queues
     or flags it may have changed, and `sent` the messages that it has added to queues.
@@ -223,7 +223,7 @@ class InPlace(StepExecution):
             self.dequeue(names[compiled.footprint.takes])
         for slot, value in effect.items():
             name = names[slot]
-            # Only the slots of nodes, whose names are strings, can have been overwritten.
+            # A step overwrites only the states of nodes, which are the slots named by a string.
             if isinstance(name, str) and value is not self.value(name):
                 self.values[name] = self.layout.wrap_node(name, value)
                 self.called[name] = None
@@ -231,7 +231,7 @@ class InPlace(StepExecution):
         return True
 
     def value(self, name: Any) -> Any:
-        """Return a slot's value as a state of the model holds it."""
+        """Return a node's state without its wrapper, or the value of a queue or flag."""
         if type(name) is str:
             return self.values[name].own
         return self.values.get(name, False if name[0] == HALF_OPEN else ())

@@ -3,8 +3,8 @@
 `arrow` says that both ends of a link agree on the way to a subscriber, and `routing-converged` that
 the routing tables are correct at quiescence. Random runs check both often, and their predicates
 examine one subscriber at a time. Here a set of subscribers is a bit mask, so one operation compares
-them all. These tests only name suspects, and the predicate then decides. They must never clear a
-real violation; a test on deliberately broken protocols checks that.
+them all. These fast tests only name the subscribers that may be affected, and the predicate then
+decides. They must never miss a violation, which is tested on deliberately broken protocols.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Bits(dict[Hashable, int]):
 
 @dataclass(slots=True)
 class Arrows:
-    """A broker's known subscribers, and its subscribers by next hop, as bit masks."""
+    """Bit masks of the subscribers that a broker knows, and of those behind each next hop."""
 
     known: int  # the subscribers whose filters the broker knows
     by_hop: dict[str, int]
@@ -104,7 +104,7 @@ class ArrowCount:
 
 
 class Subscriptions(dict[tuple[str, str], int]):
-    """Gives each pair (filter, subscriber) a bit. `of` has all the bits of each subscriber."""
+    """Assigns a bit to each (filter, subscriber) pair. `of[s]` is the mask of subscriber s."""
 
     def __init__(self) -> None:
         self.of: dict[str, int] = {}

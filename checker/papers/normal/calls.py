@@ -39,8 +39,7 @@ class Reaction(NamedTuple):
 class PremiseWarning(str):
     """A message that a handler may break a premise. The check can still pass, with this warning.
 
-    A mere suspicion does not fail the check, since release 0.6.0 passed such handlers and may have
-    been right.
+    The check does not fail, because the handler may be correct and release 0.6.0 accepted it.
     """
 
     __slots__ = ()
@@ -155,7 +154,7 @@ class RecordingLayout(ScenarioLayout):
     def record(self, own: Any, event: str, arguments: Inputs) -> tuple[Reactions, Reaction]:
         """Run and record a handler call, unless its result is already known.
 
-        Return the result as `Reactions`, for the model's step, and as a `Reaction`, for the tests.
+        Return the result in two forms: `Reactions` for the search, and a `Reaction` for the tests.
         """
         share = self.shared.share
         node = self.parties.get(id(own)) or self.party_of(own)

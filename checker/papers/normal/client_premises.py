@@ -1,7 +1,8 @@
 """Test that handlers ignore two facts about clients that the search drops to save states.
 
 First, the search forgets which broker a subscriber has left, and stores SOME_BROKER instead.
-Second, the publisher only *visits*: it attaches to a broker, publishes and leaves in one step.
+Second, it skips the states in which the publisher is at a broker: the publisher attaches, publishes
+and leaves in one step, a *visit*.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ READS_FORMER = "depends on a subscriber's former broker"
 def reacts_so(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
     """Return whether `call`, a variation of a call from the search, gives the reaction `expected`.
 
-    The call is recorded, so that the other tests of handlers run on it too. For example, in
-    `m.previous == i.me and m.t == 1000`, the forbidden use of `m.t` runs only if `m.previous` is a
-    real broker.
+    The call is recorded, so that the other tests of handlers run on it too. They could otherwise
+    miss code: `m.previous == i.me and m.t == 1000` reaches its forbidden test of `m.t` only if
+    `m.previous` is a real broker, not SOME_BROKER.
     """
     try:
         return layout.record(*call)[1] == expected
@@ -44,8 +45,9 @@ class FormerBrokerTest:
         count = self.layout.shared.text_of(call).count(SOME_BROKER)
         if count == 0:
             return None
-        # Two SOME_BROKERs may stand for different brokers. And a broker must not store or send
-        # SOME_BROKER, since the properties read its tables.
+        # Reject two SOME_BROKERs: they may stand for different brokers, which the test below does
+        # not try. Also reject a broker that stores or sends SOME_BROKER, since the properties read
+        # its tables.
         if count > 1 or (isinstance(call.own, Broker) and SOME_BROKER in identity((*expected,))):
             return "keeps or passes on a subscriber's former broker"
         for chosen in self.choices:

@@ -1,10 +1,11 @@
 """Keep the search finite when a user's variant of a protocol has ever-growing counters.
 
-A field declared as `epoch: int = counter(0)` is renumbered to small values after each step. For
-that, each int that a handler stores in the field becomes a symbolic `Number` of the same value.
+The user declares such a field as `epoch: int = counter(0)`. The search renumbers its values to
+small ones after each step. To that end, each int stored in the field becomes a symbolic `Number`.
 
-The field's default stays a plain int, since `counter` runs at import, and so acts as a constant.
-Counters must be comparable with it. So they keep their real values up to a bound, the *floor*.
+The field's default stays a plain int, since it is created at import. Comparing a counter with such
+a constant must still give the right answer. So values up to a bound, the *floor*, are never
+renumbered.
 """
 
 from __future__ import annotations

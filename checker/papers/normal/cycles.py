@@ -6,7 +6,8 @@ so an ordinary search for cycles finds nothing. But the steps can be repeated fo
 * the first and last state are equal once their numbers are made as small as their order allows;
 * and the handlers on the way do not depend on the size of the numbers.
 
-If counters that a user has added grow too, `can_grow` decides instead.
+If the states also differ in counters that a user has added, `can_grow` tests whether the steps can
+repeat.
 """
 
 from __future__ import annotations
@@ -54,7 +55,8 @@ def can_repeat(
 ) -> bool:
     """Return whether `steps`, which lead from `first` to `last`, can be taken for ever."""
     layout = RecordingLayout(new_layout())
-    # Test the smallest gaps between numbers: that covers larger gaps, but not the reverse.
+    # Close the gaps between the numbers first. A loop that works with the smallest gaps also works
+    # with larger ones, but the reverse need not hold.
     least = with_least_numbers(layout, first)
     if least != with_least_numbers(layout, last):
         if not may_count(layout):

@@ -34,9 +34,9 @@ WITNESS_COUNTS = (1, 2, 3, 4, 8, 64)
 class EventTest:
     """Repeats a handler call with opaque events, and expects the same reaction as before.
 
-    Each record of the node gets one extra event, `finished`, which stands for all erased events. An
-    opaque event hashes like its alias, a fresh name, so it never hits a real event's entry in a
-    cache that the user's code keeps.
+    Each of the node's records, such as `received`, gets one extra event that stands for all erased
+    events. An opaque event hashes like an unused name. So if the user's code keeps a cache, it
+    never finds the real event's entry.
     """
 
     def __init__(
@@ -100,7 +100,8 @@ class EventTest:
     def problem(
         self, run: Callable[[], object], expected: Callable[[], object], inputs: object
     ) -> str | None:
-        """Return how a handler or property depends on names or finished events, or None.
+        """Return a message if a handler or property depends on events' names or on finished events,
+        else None.
 
         `run` calls that handler or property with opaque events.
         """
@@ -111,8 +112,8 @@ class EventTest:
             if result == expected() and usage.misuse is None:
                 if not self.layout.is_variant:
                     return None
-                # The handler may have looked up an event in a set or dict if it hashed one. An
-                # input that is a set counts too, since its events were hashed earlier.
+                # A lookup such as `e in {"e8"}` shows only in that the event is hashed. If an input
+                # is a set, its events were hashed earlier, so a lookup is possible then too.
                 may_look_up = usage.has_hashed or SET in identity(inputs)
                 return self.order_problem(run, result) or (
                     self.made_up_name(run) if may_look_up else None

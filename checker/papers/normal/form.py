@@ -1,10 +1,11 @@
 """Rewrite a state to a *normal form*, so that the search merges states which behave alike.
 
-The rules close the gaps between sequence numbers (7 and 9 become 2 and 3). They also forget events
-that remain only in nodes' records, and the broker that a subscriber has left.
+Rewrite rules close the gaps between sequence numbers (7 and 9 become 2 and 3). They also erase
+events that remain only in lists of past events (*records*), and forget which broker a subscriber
+has left.
 
-In each class of rules, `marks` returns facts about one node or channel as bits, called *marks*. A
-state's marks decide which of the class's `rules` apply to it.
+Each rule is triggered by bits called *marks*. A mark stands for one fact about a node or channel,
+such as "it holds sequence number 3 of s1". Each class here computes `marks` and yields `rules`.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .numbers import NOWHERE, Change, Owner, declarations, renumbered, use_of
 
-# Sequence numbers from this value up share one mark, so the gaps between them are not closed. That
-# is enough, since a state has about six numbers.
+# No gap is closed between sequence numbers from this value up. The bound is high enough, since a
+# state has only about six numbers.
 HIGHEST_MARKED = 16
 READS_RECORDS = frozenset(
     ("delivered", "eventual-delivery", "no-duplicate", "no-replay", "no-phantom", "publisher-order")
@@ -117,7 +118,8 @@ class NumberRules:
 def subscriber_at(layout: ScenarioLayout, end: Sequence[str]) -> str:
     """Return the subscriber at either end of a link, or "" if there is none.
 
-    It owns the sequence numbers in the link's messages, unless a message names another subscriber.
+    The sequence numbers in the link's messages are this subscriber's, unless a message names
+    another.
     """
     return next((node for node in end if node in layout.subscriber), "")
 
@@ -219,7 +221,8 @@ class EventRules:
             "no-duplicate": received if no_duplicate(client) else (),
             "no-replay": received if no_replay(client) else (),
             "no-phantom": received if no_phantom(client, (source,), self.layout.rules) else (),
-            # An event is erased only if it is first in both `published` and `received`.
+            # Keep all but the oldest event, so that events are erased in order. One is erased only
+            # if it is first in both `published` and `received`.
             "publisher-order": received[1:],
         }
 
@@ -249,7 +252,7 @@ def event_records(node: Any) -> dict[str, Any]:
 
 
 def without_events(node: Any, events: Collection[str]) -> Any:
-    """Return the node without `events` in its records. Nested ones, as in (event, sender), stay."""
+    """Return the node without `events` in its records. Entries like (event, sender) stay."""
     records = event_records(node).items()
     kept = {name: type(old)(e for e in old if e not in events) for name, old in records if old}
     return replace(node, **kept) if kept else node

@@ -68,8 +68,8 @@ def set_levels_of(hint: Any) -> int:
 class Orbits:
     """A cache of each interned value's *orbit*: its images under all renamings of the brokers.
 
-    All members of an orbit have the same images, in another order. So only one member is actually
-    renamed.
+    Only one member of an orbit is actually renamed. The other members have the same images in
+    another order, so they reuse them.
     """
 
     def __init__(self, renamings: Sequence[Renaming], share: Callable[[Any], Any]) -> None:

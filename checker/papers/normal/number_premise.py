@@ -1,13 +1,13 @@
 """Test that handlers do not depend on the actual values of sequence numbers and frame numbers.
 
-To stay finite, the search closes the gaps between sequence numbers (7 and 9 become 2 and 3), so
-only their order may matter. It also shifts all numbers of the frames (packets) on a link down
-together, so only their differences may matter. No step puts a number into a closed gap, so the
-search itself can run on plain ints.
+To stay finite, the search renumbers its states in two ways. It closes the gaps between sequence
+numbers (7 and 9 become 2 and 3), so handlers may use only their order. It also lowers the numbers
+of all frames (packets) on a link by the same amount, so handlers may use only their differences.
+The search itself runs on plain ints, since no step creates a number inside a gap.
 
 The test repeats each handler call with symbolic `Number`s: ints plus an unknown offset. It fails if
-the handler's behaviour depends on an offset. Numbers that share an offset are on one *level*. Each
-sequence number above 1 has its own level, and the frames of a link share one.
+the handler's behaviour depends on an offset. Each sequence number above 1 has its own offset
+(*level*), while the frames of a link share one.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ LINK_OPENS = ("opened", "link_up")
 
 
 class FixedLedger(Ledger):
-    """Watches the operations on Numbers, and records in `refused` those that need to know more
-    about a value than the fixed precision `has` allows.
+    """Records in `refused` each use of a Number that needs more of its value than the precision
+    `has` reveals. The precision is never raised.
     """
 
     def __init__(self, has: Resolution) -> None:
@@ -130,7 +130,7 @@ class NumberTest:
         return None
 
     def unasked_use(self, run: Callable[[], object]) -> str | None:
-        """Return a problem if `run` uses a Number in a way that the Number cannot notice.
+        """Return a message if `run` uses a Number in a way that calls none of the Number's checks.
 
         Examples are `type(n)` and a lookup in a dict. Finding them needs slow tracing, so `run` is
         repeated only if its last run gave a hint of such a use.
@@ -139,7 +139,8 @@ class NumberTest:
             return None
         self.watching.attempt(run)
         problem = self.refusal(self.watching)
-        # Misuse of a set or of `hash` is a failure, not a warning: no release has accepted it.
+        # A problem that may involve a set or `hash` fails the check, as in every release. Other
+        # problems only warn.
         if problem is None or self.has_sets or self.watching.is_in_hash:
             return problem
         return PremiseWarning(problem)
@@ -194,7 +195,7 @@ class RankTest(NumberTest):
     floor = 1
 
     def hide(self, owner: Owner, n: int) -> Any:
-        # A new number that the subscriber makes shares the level of its latest number.
+        # A subscriber makes new numbers by adding to its latest one, so they share its offset.
         base = min(n, self.context[1]) if owner in self.context[:1] else n
         if base <= 1 or owner not in self.layout.subscriber:
             return n
@@ -227,8 +228,8 @@ def declared_numbers(value: Any, subscriber: str = "") -> list[tuple[Owner, int]
 def early_number(layout: ScenarioLayout, starts: Iterable[State]) -> str | None:
     """Return a problem if an initial state has a sequence number above its subscriber's `sent`.
 
-    `sent` counts the subscriber's messages. The search would close the gap between the two numbers,
-    so `sent` would reach the higher one too soon.
+    `sent` counts the subscriber's messages. Renumbering would close the gap between `sent` and the
+    higher number, so `sent` would catch up after too few messages.
     """
     for state in starts:
         nodes: dict[Any, Any] = {name: state[layout.slot[name]] for name in layout.nodes}

@@ -2,8 +2,8 @@
 
 Type annotations, such as `SequenceNumber`, declare which fields hold them. Each number has an
 *owner*: a subscriber for a sequence number, and one direction of a link for a frame number. The
-owner is the subscriber that the enclosing record names, or the key of the enclosing table row.
-Otherwise it follows from the node or channel that holds the number. A number with no known owner is
+owner is taken from the subscriber field of the enclosing record, or the key of the enclosing table
+row. Failing that, it is taken from the enclosing node or channel. A number with no known owner is
 left alone.
 """
 

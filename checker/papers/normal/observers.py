@@ -159,8 +159,8 @@ class ObserverTests:
 def with_closed_gaps(test: NumberTest, arguments: Sequence[Any]) -> list[Any]:
     """Return the arguments with each subscriber's sequence numbers above 1 renumbered 2, 3, ...
 
-    The property must give the same answer on these, since the search checks a state only before
-    renumbering it. For example, `sent >= 3` may hold before, but not once the 3 has become 2.
+    The search checks a state only before renumbering it, so the property must give the same answer
+    afterwards. `sent >= 3`, for example, changes if the 3 becomes 2.
     """
     numbers: set[tuple[Owner, int]] = set()
 

@@ -2,8 +2,9 @@
 
 The search erases finished events from records such as `received`, and reuses their names. That is
 sound if handlers keep to two rules. A name may only be copied, matched against filters, and
-compared with other events. A record may only be extended, and tested with `in`. A handler has no
-finished event to test for, so erasing those changes no answer.
+compared with other events. A record may only be extended, and tested with `in`. A finished event
+occurs only in records, so no handler can ask whether it is `in` one. Erasing it thus changes no
+answer.
 
 The stand-ins do not inherit from `str` or `tuple`, since C code could then read them unnoticed.
 """
@@ -33,8 +34,8 @@ def is_plain_name(value: Any) -> bool:
 class EventName(Opaque):
     """A stand-in for an event's name.
 
-    `name` is the same object as the event's key in `Rules.matching`, so `__eq__` can tell that key
-    from a constant in the user's code.
+    Matching an event compares it with the keys of `Rules.matching`, which is allowed. `name` is
+    that very key object, so `__eq__` can tell it from an equal constant in the user's code.
     """
 
     __slots__ = ("name",)
@@ -190,7 +191,8 @@ for _name in ("getitem", "mul", "rmul", "len", "iter", "contains", "add", "radd"
 
 
 def watching_class(kind: type, records: Collection[str], finished: EventName) -> type:
-    """Return a subclass of `kind` whose fields `records` give the user's code a `WatchedRecord`.
+    """Return a subclass of `kind` in which reading a field in `records` gives the user's code a
+    `WatchedRecord`.
 
     Wrapping a field's value once is not enough: `s.accepted(e).received` is a new tuple. A record
     is wrapped only if it contains `finished`, the stand-in for all erased events. Other records,

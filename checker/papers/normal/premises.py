@@ -151,7 +151,8 @@ class Premises:
     def former_broker_failure(self) -> str | None:
         """Return how a handler depends on a subscriber's former broker, or None.
 
-        A call that raised on the placeholder SOME_BROKER counts too: it may need a real name.
+        The search replaces that broker by the placeholder SOME_BROKER. A call that raised on the
+        placeholder counts too, since it may need a real name.
         """
         for call in self.recorded.raising_calls:
             if SOME_BROKER in self.recorded.shared.text_of(call):
@@ -199,8 +200,7 @@ class Premises:
 
 
 def by_neighbour(reaction: Reaction) -> Reaction:
-    """Sort the reaction's sends to neighbouring brokers by receiver, so that reactions can be
-    compared.
+    """Sort the messages to neighbouring brokers by receiver, to make reactions comparable.
 
     Other sends keep their order, which matters since they may run the receiver's handler at once.
     """

@@ -30,7 +30,7 @@ SORTED_SETS = "roamcheck.checker.papers.variants.set_orders"
 
 
 def calling_frame() -> FrameType:
-    """Return the frame that has caused the call of the running special method."""
+    """Return the frame whose code triggered the current special method, such as `__iter__`."""
     frame = sys._getframe(2)
     while frame.f_back is not None and acts_for_caller(frame):
         frame = frame.f_back
@@ -38,7 +38,9 @@ def calling_frame() -> FrameType:
 
 
 def acts_for_caller(frame: FrameType) -> bool:
-    """Return whether a frame runs a generated dataclass method, or code of SORTED_SETS."""
+    """Return whether a frame only works for its caller: it runs a generated dataclass method, or
+    our module SORTED_SETS.
+    """
     code = frame.f_code
     if code.co_filename == "<string>" and code.co_name.startswith("__"):
         return True
@@ -127,7 +129,7 @@ class UseSite:
                 function = self.resolved(node.func)
                 if function is print:
                     files = (self.resolved(k.value) for k in node.keywords if k.arg == "file")
-                    # A variant could read the text back from a buffer of its own.
+                    # Accept only real files: user code could read the text back from a `StringIO`.
                     return all(isinstance(file, TextIOWrapper) for file in files)
                 if module_origin(getattr(function, "__module__", "builtins")) is Origin.DIAGNOSTIC:
                     return True
@@ -140,7 +142,7 @@ class UseSite:
         if (node := self.node) is None:
             return False
         if isinstance(node, ast.Name | ast.Attribute):
-            # Later versions of Python place the start of a loop at its iterable.
+            # In newer Pythons, the instruction that starts a loop has its iterable's position.
             loop = self.parents[node]
             if getattr(loop, "iter", None) is not node:
                 return False

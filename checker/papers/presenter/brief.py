@@ -1,4 +1,4 @@
-"""Select and word what the short form of a counterexample shows, for the papers' protocols.
+"""Choose and phrase the contents of a short counterexample for the papers' protocols.
 
 Each step gets a one-line *headline*, followed by only some of its changes to the state. Most
 changes are redundant: a sent message appears in a headline when it is received. The other changes
@@ -21,8 +21,8 @@ from roamcheck.spec.messages import Bmig, Bquery, Bsub, Mig, unwrapped
 from .changes import DrawnChange, NodeChange, QueueChange, RouteChange, Topic
 from .explanations import EXPLAINERS, explain_violation, is_loop
 
-# The column at which a step's citation of the paper ends. Further right, it is hard to match with
-# its row.
+# A step's citation of the paper ends at this column. Further right, a reader could not tell which
+# row it belongs to.
 CITATION_END = 80
 ROUTE_PROPERTIES = ("one-next-hop", "routing-converged", "no-routing-loop", "same-matching")
 EVENT_PROPERTIES = (
@@ -85,7 +85,7 @@ def in_words(change: SlotChange) -> str | None:
 
 
 def cited(headline: str, citation: str) -> list[str]:
-    """Return the rows of a headline, with a citation at their right."""
+    """Return a step's headline as lines of text, with the citation at the right."""
     if not citation:
         return [headline]
     end = min(text_width(), CITATION_END)

@@ -47,7 +47,7 @@ class NodeChange(SlotChange):
 
 
 class DrawnChange(SlotChange):
-    """A change that a picture of the network shows: who is linked, attached or pointed to."""
+    """A change of a link, attachment or next hop, which a picture of the network shows."""
 
     __slots__ = ()
 
@@ -263,9 +263,9 @@ def _diff_publisher(old: Publisher, new: Publisher) -> Iterator[str]:
 def _diff_overlay(slot: str, old: Overlay, new: Overlay) -> Iterator[SlotChange]:
     """Yield the changes to the broker tree: links, lost heartbeats, next hops and leaders.
 
-    `air` holds the heartbeats in flight on each channel. `tops` are brokers that lead a part that
-    has broken off. `turning` holds the paths whose next hops have yet to reverse; the first broker
-    of each is done.
+    In an overlay, `air` holds the heartbeats in flight, and `tops` the leaders of parts that have
+    broken off. `turning` holds paths of brokers whose next hops are being reversed; each path's
+    first broker is done.
     """
     has_heartbeats = isinstance(new, HeartbeatOverlay)  # brokers then choose their links
     for u, v in (ends for ends in old.links if ends not in new.links):

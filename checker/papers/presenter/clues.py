@@ -81,7 +81,7 @@ class ScenarioInvestigation(Investigation):
     def record_step(self, number: int, node: str) -> StepRecord:
         """Rerun step `number`, and return the statements that ran and the values for `node`.
 
-        The whole step can be rerun, since nothing memoizes the handlers of a scenario.
+        A scenario's handlers are not memoized, so rerunning the whole step really executes them.
         """
         record = StepRecord()
         if number and self.can_rerun:
@@ -110,7 +110,7 @@ class ScenarioInvestigation(Investigation):
         return printed or f"{PurePath(statement.file.path).name}:{tree.lineno}"
 
     def inaction(self, number: int, node: str) -> list[Statement]:
-        """Return the statements that show why `node` did not act, preferring the user's code."""
+        """Return the executed statements that show why `node` did nothing. Prefer the user's."""
         own = [s for s in self.record(number, node).statements if s.file.path not in self.modules]
         return [self.last_test(own) or own[-1]] if own else super().inaction(number, node)
 
@@ -124,9 +124,9 @@ class ScenarioInvestigation(Investigation):
         return [*self.brokers, self.values["subscriber"]]
 
     def is_ghost(self, node: str, path: Path) -> bool:
-        """Return whether `path` is a built-in field of a subscriber, such as the events it is owed.
+        """Return whether `path` is a client's built-in bookkeeping field, such as `owed`.
 
-        Such a field only names events, so an entry there does not count as a copy of the event.
+        Such a field only names events, so its entries do not count as copies of an event.
         """
         return node not in self.brokers and path[0][1:] in Subscriber.__dataclass_fields__
 
@@ -139,7 +139,7 @@ class ScenarioInvestigation(Investigation):
         return not is_receipt and super().carries(content)
 
     def fates(self) -> list[Fate]:
-        """Return what became of each copy of the event, the most telling fate of each kind.
+        """Return what became of the event's copies, keeping the most telling case of each kind.
 
         The result is cached, since both the clues and the explanation need it.
         """
@@ -158,8 +158,8 @@ class ScenarioInvestigation(Investigation):
     def rerun_for_messages(self, step: TraceStep) -> Iterator[tuple[str | None, str, Any]]:
         """Rerun a step, and yield the messages that bypass the channels.
 
-        They include messages to a client that never replies, which are appended to the client's
-        slot.
+        These include messages to a client that never replies, which the step appends directly to
+        that client's part of the state.
         """
         yield from super().instant_messages(step)
         if step.error is None:
@@ -217,7 +217,8 @@ class ScenarioInvestigation(Investigation):
 
     @cached_property
     def wrong_route(self) -> tuple[str, int, int] | None:
-        """The broker whose route is to blame, and the first and last state with that wrong route.
+        """Return the broker whose wrong route is to blame, and the indices of the first and last
+        state with that route.
 
         For a lost event, this is the last broker that the event reached while its route was wrong.
         """

@@ -55,7 +55,7 @@ def readings_text(config: ScenarioConfig) -> str:
 
 
 def assumed(config: ScenarioConfig, unlimited_losses: str | None = None) -> Iterator[str]:
-    """Yield a phrase for each assumption about the network, starting with their preset."""
+    """Yield the name of the preset of network assumptions, then a phrase for each assumption."""
     assume = config.assume.with_world_defaults()
     yield f"world {assume.world_text()} ({NOTICES[assume.notice]})"
     # The protocol OVERLAY sends no messages other than heartbeats.

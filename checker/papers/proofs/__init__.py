@@ -5,5 +5,5 @@ from each state of a small network that `universe.py` defines. `induction.py`, `
 `next_hops.py` check that each step preserves an invariant. If a step does not, `witness.py`
 searches for a real execution that violates the property. `prover.py` coordinates these parts.
 
-Separately, `filter_logic.py` compares subscription filters.
+Separately, `filter_logic.py` decides whether subscription filters overlap.
 """

@@ -1,8 +1,8 @@
 """Prove by induction that the two ends of each link agree on the way to a subscriber s.
 
-This is the `arrow` invariant of the repaired protocol: one end routes to s over the link, or else
-one message that reverses the route is in flight. The *joiner* of a link is the end that opened it.
-It *greets* the other end, the *host*, with a BMIG message.
+This is the `arrow` invariant of the repaired protocol: either exactly one end routes to s over the
+link, or one message that reverses the route is in flight. The *joiner* of a link is the end that
+opened it. It *greets* the other end, the *host*, with a BMIG message.
 
 The real handlers run symbolically on a broker with one to four neighbours, for every message about
 s. A step changes only that broker and its channels. So the far end of a link is abstracted to a
@@ -97,7 +97,8 @@ STRENGTHENING = (
 class LinkEnd(NamedTuple):
     """The abstract state of one end of a link, with respect to subscriber s.
 
-    `heard`: it has a next hop for s. `knows`: it has a sequence number for s.
+    `heard` says that this end's broker has a next hop for s, and `knows` that it has a sequence
+    number for s.
     """
 
     points: bool  # its next hop for s is this link
@@ -293,7 +294,8 @@ def induct(
                 message_letter(send.message) for send in reaction.sends if send.to == case.y
             )
             broker_conjunct = raised or violated_broker_conjunct(after)
-            # The handler cannot see the far end or the channels, so one run serves them all.
+            # The handler cannot see the far end or the channels, so one run of it covers all their
+            # states.
             for link_state in case.link_states:
                 far, outgoing, incoming = link_state
                 conjunct = broker_conjunct or violated_link_conjunct(
@@ -409,7 +411,8 @@ def cases(layout: ScenarioLayout) -> Iterator[ProofCase]:
     """
     for n in range(len(NEIGHBOURS) + 1):
         neighbours = NEIGHBOURS[:n]
-        # A case uses only the first two links, so the order of the remaining roles is irrelevant.
+        # A proof case uses only the first two links, so the order of the other links' roles is
+        # irrelevant.
         for near in product((JOINER, HOST, None), repeat=min(n, 2)):
             for others in combinations_with_replacement((JOINER, HOST), max(0, n - 2)):
                 roles = dict(zip(neighbours, (*near, *others), strict=True))
@@ -476,8 +479,8 @@ def _cases_for(layout: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase
 
     for z in near[:1]:
         for kind in MESSAGE_KINDS:
-            # A delivery needs this message at the head of the incoming channel. `code` is "" for a
-            # message that the abstraction of channels leaves out.
+            # `code` is the letter that must be first in the incoming channel, or "" if channels
+            # leave this message out.
             code = message_letter(make_message(kind, oracle=None))
             after_delivery = [
                 (far, outgoing, incoming.removeprefix(code))

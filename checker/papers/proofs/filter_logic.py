@@ -1,8 +1,8 @@
 """Decide with Z3 whether subscription filters are satisfiable, overlap, or cover each other.
 
 A filter compares an event's attributes with constants, so only a value's position among those
-constants matters. That position is its *rank*: 2k is the k-th constant, and 2k + 1 the gap after
-it.
+constants matters. Z3 sees only that position, the value's *rank*: 2k if it equals the k-th smallest
+constant, and 2k + 1 if it lies in the gap above.
 
 With `order="values"`, gaps that hold no value are excluded, such as that between 2^60 and 2^60 + 1.
 Each event that Z3 finds is then confirmed by evaluating the filters. With `order="dense"`, every

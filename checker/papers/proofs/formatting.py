@@ -103,8 +103,9 @@ def cause_of(proof: Proof) -> str:
     """Return why the attempt has not proved its property, or "" if it has."""
     if isinstance(proof.reached, Witness):
         where = f"{proof.protocol} violates {proof.property} in {proof.reached.scenario}"
-        # A property's violation has values, and its text says what was expected. A mismatch with
-        # the abstract protocol has no values, and its text says what went wrong.
+        # A violation with values comes from a property, and its text says what was expected. One
+        # without values is a mismatch with the proof's simplified model, and its text says what
+        # went wrong.
         violation = proof.reached.violation
         return f"{where}; expected: {violation}" if violation.values else f"{where}: {violation}"
     if proof.counterexamples:
@@ -144,7 +145,7 @@ def verdict_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
 
 
 def scope_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
-    """Yield rows that state the limits of the proofs which run the real handlers symbolically.
+    """Yield rows that say what the symbolic proofs of the real handlers cover.
 
     A strengthening is an extra invariant that makes a property inductive. It is proved too, so it
     is shown only as a detail.

@@ -153,7 +153,8 @@ def step_violations(effect: StepEffect, properties: Sequence[str]) -> Iterator[P
             yield from subscriber_violations(
                 effect.before[slot], effect.after[slot], declared, properties
             )
-    # Each subscriber's send counter after the step, which bounds its sequence numbers.
+    # How many messages each subscriber has sent after the step. None of its sequence numbers may be
+    # higher.
     clocks = {
         s: effect.after.get(slot, effect.before[slot]).sent for s, slot in layout.subscriber.items()
     }
@@ -194,7 +195,8 @@ def broker_violations(
     that the step is a crash that wipes this broker, so its timestamps may go back. T_i(s).t is the
     sequence number that broker i stores for subscriber s.
     """
-    # Skip untouched tables. Their contents are chosen on first read, which multiplies the paths.
+    # Skip the tables that the step left alone. Reading a symbolic table branches on its contents,
+    # which multiplies the paths.
     unchanged = {
         name: ()
         for name in ("routing", "timestamps", "queues")
@@ -495,8 +497,8 @@ def confirm_counterexample(
             f"{step}: a counterexample to induction is not reproduced by concrete replay:"
             f" {violation}"
         )
-    # Tell the property itself from its auxiliary invariants. MONOTONE is a property of steps, so it
-    # has no state predicate to evaluate.
+    # Find out whether the property itself fails, or only an auxiliary invariant. MONOTONE
+    # (timestamps never decrease) is about steps, so it cannot be evaluated on a state.
     violates_property = failed == MONOTONE or any(
         predicate.check(tuple(after[slot] for slot in predicate.reads)) == reproduced
         for predicate in predicates(universe.layout, failed)

@@ -1,8 +1,9 @@
 """Prove that brokers' next hops towards their leader never form a cycle (`no-hop-cycle`).
 
 Brokers choose their next hops from the heartbeats that leaders send in numbered rounds. The proof
-shows by induction that each next hop ranks strictly above its follower, which rules out a cycle. It
-holds for any number of brokers, topology changes and losses.
+ranks the brokers, mainly by the newest round that each has heard. It shows by induction that a
+broker's next hop (its parent) ranks strictly higher, which rules out a cycle. It holds for any
+number of brokers, topology changes and losses.
 
 The handlers of `spec/heartbeats.py` run symbolically on one broker and its parent or a child.
 Rounds are symbolic integers, and only the relative priority of leaders matters.
@@ -50,7 +51,9 @@ OTHER = BrokerId("b9")
 
 
 class TimedMember(NamedTuple):
-    """A broker with a monotonic ghost variable: the time when it last accepted a heartbeat."""
+    """A broker's state, plus the time at which it last accepted a heartbeat. Only the proof uses
+    that time.
+    """
 
     member: Member
     accepted_at: SymbolicInt
@@ -78,8 +81,8 @@ def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | N
     """Return None if `hop`, the parent of `follower`, ranks above it; else the violated conjunct.
 
     Brokers rank by newer heartbeat round (`newest`), then better leader, then earlier acceptance. A
-    parent without a next hop is a leader, and cannot be on a cycle. A leader need only know the
-    current round, `now`, if its follower does.
+    parent that is a leader has no next hop, so it cannot be on a cycle. It need only know the
+    current round, `now`, with a leader at least as good, if its follower knows that round.
     """
     child = follower.member
     parent = hop.member

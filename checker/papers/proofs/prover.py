@@ -6,8 +6,8 @@ only if `witness.py` also finds a real execution, and otherwise `not-inductive`.
 For the repaired protocol, `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They
 are about a simplified model, and are reported only if the real handlers match it in test scenarios.
 
-The handlers run only on small inputs, chosen to reach every case of the bundled handlers. Handlers
-that a user has changed may have further cases, such as a full queue. So their verdict is at best
+The handlers run only on small inputs, chosen to reach every case of the bundled handlers. A user's
+changed handlers may have further cases, such as a full queue, so they get at best the verdict
 `unknown`.
 
 A result is reused for another protocol that has the same handlers, and agrees on the *readings*
@@ -123,7 +123,7 @@ class Prover:
     _cache: dict[tuple[object, ...], list[_CachedInduction]] = field(default_factory=dict)
 
     def of_variant(self, variant: Variant) -> Prover:
-        """Return a prover with the same settings, which knows no earlier result."""
+        """Return a prover for `variant` with the same settings and an empty cache."""
         return Prover(self.mutant, self.deadline, self.observe, variant, self.all_scenarios)
 
     def is_changed(self, protocol: str, readings: Readings) -> bool:
@@ -204,7 +204,8 @@ class Prover:
             record_results(proof, results)
             proof.verdict = PROVED
             if proof.property not in (WELL_FORMED, ARROW, NO_HOP_CYCLE):
-                # The other proofs assume well-formed, so report it if that is not inductive.
+                # The other proofs assume the property well-formed, so report a failure of its proof
+                # too.
                 structure: list[InductionResult] = []
                 self._induction(definition, readings, structural, structure)
                 if distinct_counterexamples(structure, WELL_FORMED):

@@ -170,7 +170,8 @@ class _PathCondition:
 
     def __init__(self, literals: tuple[Literal, ...]) -> None:
         self.literals = literals
-        # The extensions if the atom is true and if it is false; None if infeasible.
+        # For each further comparison: this condition with it true, and with it false. None means
+        # infeasible.
         self.branches: dict[Atom, tuple[_PathCondition | None, _PathCondition | None]] = {}
 
 

@@ -1,9 +1,10 @@
 """Decide whether a theorem about a simplified model of a protocol applies to its real handlers.
 
 The theorems of `unbounded/` are about that model, the *abstract protocol*. The handlers are
-compared with it twice: in small scenarios, and in single steps for all sequence numbers. That is
-accepted for the bundled handlers, from which the model was derived. It is not enough for modified
-handlers: a queue that keeps only five events would pass both comparisons.
+compared with it twice: in small scenarios, and in single steps for all sequence numbers. These
+comparisons are accepted as evidence for the bundled handlers, from which the model was derived.
+They are not enough for modified handlers: a queue that keeps only five events would pass both
+comparisons.
 """
 
 from __future__ import annotations
@@ -131,8 +132,8 @@ class Transfer:
 
     @cached_property
     def witnesses(self) -> Mapping[str, Witness | NoWitness]:
-        # In the world "real", the ends of a link detect its failure separately. If the mismatch
-        # showed only there, a violation probably needs that world too.
+        # With `--world real`, each end of a link detects its failure separately. If only that
+        # setting showed the mismatch, search for a violation with it too.
         mismatch = self.refinement.mismatch
         return find_witnesses(
             self.names,

@@ -195,8 +195,8 @@ class LocalStep:
 
 @dataclass(frozen=True)
 class SlotMap:
-    """A lookup table for the parts (slots) of a state: which slots hold channels, which hold
-    returned messages, and which names their values may contain.
+    """Says which parts (slots) of a state hold channels or returned messages, and which names are
+    valid in them.
     """
 
     layout: ScenarioLayout
@@ -249,7 +249,9 @@ class Universe:
 
     @cached_property
     def local_steps(self) -> tuple[LocalStep, ...]:
-        """The steps up to symmetry, once for each broker that they touch."""
+        """The steps to check, without symmetric duplicates, each paired with every broker that it
+        touches.
+        """
         return tuple(
             LocalStep(step, focus) for step in self.model.steps for focus in self._foci(step)
         )
@@ -316,8 +318,8 @@ class Universe:
 
         Two overlays are in one group if the step accesses the same parts of the state in both. For
         a migration, merge or turn (the reversal of a next hop), b1 must also have the same parent.
-        For a turn, b1 must have the same pending turn and links too. The rest of an overlay affects
-        only the next overlay. Overlays in which the step is disabled are left out.
+        For a turn, b1 must have the same pending turn and links too. Any other difference affects
+        only the topology after the step. Overlays in which the step is disabled are left out.
         """
         migrates = step.action in ("migrate", "merge", "turn")
         # The step cannot tell overlays apart, so any one will do.
@@ -400,7 +402,7 @@ class Universe:
         values: dict[Slot, Any] = {}
         for s in SUBSCRIBERS:
             slot = layout.subscriber[s]
-            # Only the position of s1 varies, and only if the step reads it. s2 stays at b1.
+            # s1 may be anywhere if the step reads its state, except in a crash. s2 stays at b1.
             anywhere = s == S1 and step.action != "crash" and slot in step.footprint.reads
             values[slot] = self.subscriber(s, oracle, anywhere)
         for p, slot in layout.publisher.items():

@@ -4,9 +4,9 @@ That model, the *abstract protocol*, has one subscriber and one event. So a real
 `View` for each such pair. Each node and channel contributes some `Fact`s, which add up to the
 abstract state.
 
-A real step is mapped by its action, its message and its changes to the links, never by what the
-handler did. Otherwise a handler that drops a message could pass for a link that went down and came
-up again.
+The abstract steps for a real step are chosen from its action, its message and its changes to the
+links. The handler's result plays no part. Otherwise a bug that drops a message could be explained
+away as a link that went down and up.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class Fact(NamedTuple):
 
 
 class AbstractStep(NamedTuple):
-    """An abstract step with its brokers. An optional one may be left out."""
+    """A step of the abstract protocol, with the brokers that it acts on. It may be optional."""
 
     step: Step
     brokers: tuple[Node, ...]
@@ -84,8 +84,8 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
             getattr(state, variable)[key] = value
         else:
             getattr(state, variable)[key] += value
-        # Any copy marks the event as published. Even an event that the subscriber need not get,
-        # such as its own, must then not be lost.
+        # Any copy marks the event as published, so that the invariant forbids losing it. That
+        # includes an event which the subscriber need not get, such as its own.
         if variable in COPIES:
             state.is_published = True
     # Drop the messages on failed links. A real channel keeps them until the sender notices the
@@ -134,8 +134,8 @@ class View:
             case (self.subscriber, i):
                 numbers = [message.t for message in value if isinstance(message, Mig)]
                 found = [Fact("mig", i, len(numbers)), *(Fact("arrival", i, t) for t in numbers)]
-            # These slots flag a failed link that broker i has not noticed. The -1 cancels the fact,
-            # from i's own state, that the link is up.
+            # These slots flag a failed link that broker i has not noticed. The state of i still
+            # adds 1 to `link`, so the -1 marks the link as down.
             case (tag, i, z) if tag == HALF_OPEN and value and i in brokers and z in brokers:
                 found = [Fact("half_open", (i, z)), Fact("link", (i, z), -1)]
             case (tag, i, self.subscriber) if tag == HALF_OPEN and value:

@@ -1,8 +1,8 @@
 """Run the proof's simplified protocol once, to show that the theorems are not vacuous.
 
-The run starts in an initial state and takes every kind of step, so the invariant and each guard can
-be satisfied. It ends in a quiescent state with the subscriber attached, so the theorems' other
-conditions can be satisfied too.
+A theorem whose conditions can never hold would prove nothing. This run starts in an initial state,
+takes every kind of step, and ends quiescent with the subscriber attached. So the invariant, each
+step's guard and the theorems' other conditions can all hold.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The inductive invariant of the simplified protocol in `protocol.py`, one function per conjunct.
 
 The functions run on both concrete and symbolic states. A *home* broker is one whose next hop is the
-subscriber itself. A broker becomes the home when it receives the subscriber's MIG message.
+subscriber itself. A broker becomes the home when it receives MIG, the message that the subscriber
+sends on attaching.
 """
 
 from __future__ import annotations
@@ -14,7 +15,9 @@ Condition = Callable[[State], bool]
 
 
 def arrows(state: State, x: Node, y: Node) -> int:
-    """Count x's next hop to y, and the messages from x that will make y point at x."""
+    """Return 1 if x's next hop is y, plus 1 for each message from x that will make x the next hop
+    of y.
+    """
     return (state.next_hop[x] == y) + state.turns[x, y] + state.bmig_c[x, y]
 
 
@@ -82,8 +85,8 @@ def home_believes_attached(state: State) -> bool:
 
 
 def attached_broker_is_home(state: State) -> bool:
-    # The attached broker is the home, or else its MIG is in flight. If that broker ever stopped
-    # being the home, no message would restore it.
+    # The subscriber's current broker is a home, or will be once the MIG arrives. This must always
+    # hold, since no later message would make it a home again.
     return state.every(
         lambda x: state.mig[x] == (state.attached[x] and state.next_hop[x] != SUBSCRIBER)
     )
@@ -99,8 +102,8 @@ def numbers_were_issued(state: State) -> bool:
 
 
 def attachment_has_newest_number(state: State) -> bool:
-    # The current attachment has the highest number. So a home broker accepts a reversal of its
-    # route (line 3 of the algorithm) only if the subscriber has left it.
+    # The subscriber's current attachment has the highest sequence number. So a home broker accepts
+    # a reversal of its route (line 3 of the algorithm) only if the subscriber has left it.
     number = state.arrival
     return (
         state.every(lambda u: not state.attached[u] or number[u] >= 1)

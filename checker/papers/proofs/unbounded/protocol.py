@@ -1,11 +1,11 @@
 """A simplified model of the repaired protocol (MFTR), for the proof about any number of brokers.
 
 It has one subscriber s and one event. All brokers already have the filters of s, so filters are
-left out. Links open between any two brokers, so the graph need not be a tree. Line tags refer to
-the listing in `spec/repaired/`.
+left out. Links open between any two brokers, so the graph need not be a tree. Comments with line
+numbers refer to the listing in `spec/repaired/`.
 
 A link's failure, its detection by each end, and the return of each undelivered event are separate
-steps. Taking them in a row covers the case in which both ends detect the failure at once.
+steps. This also covers instant detection, which is these steps in a row.
 
 This code also runs on symbolic values. It may branch, compare, add and subtract. It may not loop
 over brokers (use `every` and `some`), or apply `is`, `in` or a hash to a value of the state.

@@ -5,8 +5,8 @@ The proof about that model, the *abstract protocol*, carries over to a real exec
 * its first state maps to an abstract initial state;
 * each real step maps to the abstract steps that `abstraction.py` lists for it, possibly none;
 * each quiescent state maps to a quiescent abstract state; and
-* the real properties follow from the abstract ones. The search simply checks the real properties,
-  which also covers what the map leaves out, such as routing entries.
+* the real properties follow from the abstract ones. To test this, the search checks the real
+  properties directly. That also covers details that the model omits, such as routing entries.
 
 Termination carries over under two more conditions. No protocol step maps to a change of topology
 (`MOBILITY`). And the steps that the termination proof ignores, such as the exchange of filters,
@@ -108,7 +108,7 @@ class Refinement:
     mismatch: Mismatch | None = None
     divergence: Mismatch | None = None  # an endless execution; it leaves the safety proofs valid
     unfinished: str | None = "not started"  # why the check decided nothing
-    # For each abstract step, how many distinct abstract transitions of real steps have used it.
+    # For each abstract step, the number of distinct matched transitions that have used it.
     exercised: Counter[str] = field(default_factory=Counter)
 
     @property
@@ -163,7 +163,7 @@ class AbstractGraph:
         self.matched: set[tuple[int, int, int]] = set()  # transitions known to be valid
 
     def image(self, facts: tuple[int, ...]) -> int:
-        """Return the index of the abstract state that these numbered tuples of facts add up to."""
+        """Return the index of the abstract state for `facts`, the ids of each slot's `Fact`s."""
         if facts not in self.images:
             listed = self.facts.items_by_number
             found: Iterable[Fact] = (fact for number in facts for fact in listed[number])
@@ -174,7 +174,7 @@ class AbstractGraph:
         return self.images[facts]
 
     def matches(self, transition: tuple[int, int, int]) -> bool:
-        """Return whether the abstract steps of (source, steps, target) can lead to the target."""
+        """Return whether, in (source, steps, target), the steps can lead from source to target."""
         if transition in self.matched:
             return True
         source, sequence, target = transition
@@ -246,7 +246,7 @@ class RefinementSearch(MemoizedSearch):
                         self.fail(
                             (*self.path(i)[1], step), "step", *self.explain(view, *transition)
                         )
-        # Report violated properties last, because a mismatched step explains more than its effect.
+        # Report violated properties last, since a mismatched step is closer to the cause.
         for name, found in self.counterexamples.items():
             self.fail(found.steps, name, f"This violates {name}: {found.violation}")
 

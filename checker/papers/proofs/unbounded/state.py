@@ -19,7 +19,7 @@ Value = TypeVar("Value")
 
 
 class Table(dict[Key, Value], Generic[Key, Value]):
-    """A total function. It never stores its default, so equal functions are equal dictionaries."""
+    """A dictionary with a default for missing keys. The default is never stored, so `==` works."""
 
     __slots__ = ("default",)
 
@@ -53,8 +53,8 @@ def variable(default: object, arity: int = 0) -> Any:
 class State:
     """What the brokers and channels hold about one subscriber s and one event e.
 
-    A pair is a channel, as (sender, receiver). Messages are counted, so they may overtake each
-    other unless a guard forbids it.
+    A pair is a channel, as (sender, receiver). Channels store only counts, not an order. So
+    messages may overtake each other unless a step's guard forbids it.
     """
 
     brokers: Sequence[Node]
@@ -65,13 +65,14 @@ class State:
     deserted: Table[Node, bool] = variable(False, 1)  # s left, and the broker has yet to notice
     sequence_number: int = variable(1)  # the number of the last message that s sent
     next_hop: Table[Node, Node] = variable(LOST, 1)  # P(s)
-    # The sequence number with which s attached to this broker: A(s), or the t of a MIG in flight.
+    # The sequence number with which s attached to this broker, as the broker stores it or as s's
+    # announcement (MIG) carries it.
     arrival: Table[Node, int] = variable(1, 1)
     turns: Table[Pair, int] = variable(0, 2)  # TURN messages that list s
     # The sequence number in the channel's TURN. The invariant allows only one TURN per channel.
     turn_number: Table[Pair, int] = variable(1, 2)
-    bmig_c: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in C
-    bmig_o: Table[Pair, bool] = variable(False, 2)  # a BMIG that lists s in O
+    bmig_c: Table[Pair, bool] = variable(False, 2)  # the link's first message says: s is reachable
+    bmig_o: Table[Pair, bool] = variable(False, 2)  # it says: s is known, but not reachable
     # The copies of e that are addressed to s:
     pubs: Table[Pair, int] = variable(0, 2)  # between two brokers
     queued: Table[Node, int] = variable(0, 1)  # in Q(s)

@@ -5,10 +5,11 @@ caps a number at 255. Here a real handler and the model's (*abstract*) step run 
 numbers, and must agree on every path. A step involves one broker, so the network's size is
 irrelevant.
 
-All else is enumerated, by `broker_states` and `inputs`. A step can lead out of those states, so
-this is no induction: a queue that drops its sixth event passes. Nor does the check cover clients,
-channels, `link_up`, crashes, or whether the abstract step is enabled. So it only adds to the
-scenarios, and cannot prove modified handlers correct.
+Only the numbers are symbolic. `broker_states` and `inputs` list finitely many cases for the rest. A
+step can lead to a state that is not listed, so bugs can be missed: a queue that drops its sixth
+event passes. Nor does the check cover clients, channels, `link_up`, crashes, or whether the
+abstract step is enabled. So it only adds to the scenarios, and cannot prove modified handlers
+correct.
 """
 
 from __future__ import annotations
@@ -242,7 +243,8 @@ def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> l
         for call in calls:  # the optional `publish` runs too, since the stored filter matches
             call.step.effect(expected, *call.brokers)
         found = abstract_state(BROKERS, after)
-        # Ignore these two values: in the real protocol they belong to nodes other than this broker.
+        # Copy these two values rather than compare them, since other nodes determine them in the
+        # real protocol.
         found.is_published = expected.is_published
         found.link[STRANGER, ME] = expected.link[STRANGER, ME]
         if found != expected:
@@ -256,8 +258,8 @@ def broken_premises(
 ) -> Iterator[str]:
     """Yield each assumption of `broker_states` and `inputs` that a step has broken.
 
-    The abstract state does not show these. `i` is the broker after the step, and `awaited` the
-    neighbours whose BMIG, the first message on a link, has yet to arrive.
+    Comparing abstract states would not reveal such a break. `i` is the broker after the step, and
+    `awaited` the neighbours whose BMIG, the first message on a link, has yet to arrive.
     """
     hop = i.direction(s)
     if hop is None or i.number(s) <= 0:

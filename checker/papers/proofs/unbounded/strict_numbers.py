@@ -2,7 +2,8 @@
 
 Without this, a proof could miss paths. A plain `SymbolicInt` hashes to 0, so `n in {700}` is false
 without a comparison, and the case n == 700 is never explored. The same goes for `str(n) == "700"`
-and `n == 700.0`. No object can detect `type(n)` or `n is m`, so those two uses still go unnoticed.
+and `n == 700.0`. These uses now raise. `type(n)` and `n is m` still go unnoticed, since they call
+no method.
 """
 
 from __future__ import annotations

@@ -7,9 +7,10 @@ raises ranks lower than the removed one. So the multiset of ranks, the *measure*
 Two facts are not checked by Z3. Finitely many brokers hold finitely many items. And finite
 multisets over a well-founded order have no infinite descending chain (Dershowitz and Manna).
 
-The steps may come in any order: no fairness is assumed. But the links must form a forest. A ring
-that has the subscriber has more links than next hops over them. So, by `one_arrow_per_link`, a
-route reversal (TURN) would always be in flight.
+The steps may come in any order: no fairness is assumed. But the links must form a forest. By
+`one_arrow_per_link`, each link has either a next hop over it or a message in flight that reverses a
+route (TURN). In a ring, the subscriber's broker points at the subscriber, which leaves too few next
+hops. So a TURN would circle for ever.
 """
 
 from __future__ import annotations
@@ -118,9 +119,10 @@ class Work:
 def turn_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
     """Return the rank of the TURN from x to y, which falls whenever a broker passes it on.
 
-    Usually the TURN moves on, and fewer brokers are ahead of it. The subscriber's broker may
-    instead send it back with its own sequence number. Then either the number is newer, or the
-    broker at which the subscriber attached with that number (its `owner`) is no longer ahead.
+    The rank is: how old the TURN's sequence number is, whether the broker at which the subscriber
+    attached with that number is ahead, and how many brokers are ahead. Forwarding lowers the third
+    part. If the subscriber's broker sends the TURN back with its own number, the first or second
+    part falls.
     """
     t = state.turn_number[x, y]
     is_homeward = frame.is_ahead[x, y, frame.owner[t]]
@@ -177,8 +179,8 @@ class Items:
         cases = [[z3.If(path, to_number(n), 0) for n in numbers] for path, numbers in outcomes]
         self.kind = kind
         self.count, *self.rank = (z3.Sum(column) for column in zip(*cases, strict=True))
-        # These Z3 constants keep the values from before a step, since `restater` does not touch
-        # them.
+        # Copies of the count and rank from before a step. `restater`, which rewrites a formula for
+        # the state after the step, leaves them alone.
         self.old_count = z3.FreshInt()
         self.old_rank = [z3.FreshInt() for _ in self.rank]
 
@@ -207,8 +209,8 @@ class Items:
 def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
     """Return the formula which says that a step lowers the measure.
 
-    The step must remove an item of `taken`. Each item of `anywhere` that it adds or raises must
-    rank below a removed item.
+    The step must remove one of the items in `taken`. If it adds an item to `anywhere`, or raises
+    one's rank, that item must rank below a removed one.
     """
     removals = [(items.count < items.old_count, items) for items in taken]
     claims = [z3.Or([is_removed for is_removed, _ in removals])]

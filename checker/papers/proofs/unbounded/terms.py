@@ -130,7 +130,7 @@ def are_brokers(*nodes: Term) -> z3.BoolRef:
 
 
 def nodes(*names: str) -> list[Any]:
-    """Return arbitrary nodes. They are typed as Any, to stand in for a concrete `Node`."""
+    """Return a symbolic node for each name, typed as Any so that it can be used as a `Node`."""
     return [Term(z3.Const(name, NODE)) for name in names]
 
 

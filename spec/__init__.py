@@ -12,7 +12,7 @@
 
 The papers' notation is used throughout: `i` is the acting broker, `s` a subscriber, `p` a
 publisher, `f` a filter, `e` an event, `m` a message, `z` its sender and `y` a next hop. A ghost
-variable is extra state that records history for the properties.
+variable is not protocol state: it only records history, so that properties can be checked.
 
 This package performs no I/O, and imports no other part of roamcheck but `nodes`.
 """

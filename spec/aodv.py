@@ -197,7 +197,9 @@ class Router:
         )
 
     def flush(self, sends: Sends = ()) -> tuple[Router, Sends]:
-        """Send the buffered packets whose destination now has a route, after `sends` (RFC §6.2)."""
+        """Return the router, and `sends` plus the buffered packets that now have a route (RFC
+        §6.2).
+        """
         router = self
         packets = []
         for to, events, _ in self.waiting:
@@ -252,11 +254,11 @@ class Router:
         heard = dict(self.heard)
         missed = dict(self.missed)
         latest = heard.get(request.origin, 0)
-        gaps = missed.pop(request.origin, 0)  # bit k: request k was overtaken and is still to come
+        gaps = missed.pop(request.origin, 0)  # bit k: request k was skipped and may yet arrive
         bit = 1 << request.request
         if request.request > latest:
             heard[request.origin] = request.request
-            gaps |= bit - (2 << latest)  # the IDs between `latest` and this request
+            gaps |= bit - (2 << latest)  # mark the IDs between `latest` and this one as skipped
         elif gaps & bit:
             gaps -= bit
         else:

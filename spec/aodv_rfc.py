@@ -113,8 +113,8 @@ class RfcRouter(Router):
         if sender is None or not isinstance(message, Rreq | Rrep):
             return super().receive(sender, message)
         ((router, sends),) = parse_outcomes(super().receive(sender, message), self, "receive")
-        # Add the route to the sender last. Otherwise a reply about the sender itself would not
-        # count as a better route.
+        # Add the route to the sender only now. If the message is a reply about the sender itself,
+        # its route would otherwise be no better than the stored one, and be ignored.
         updated: Router = router.with_previous_hop(sender)
         return updated.flush([*sends])
 
@@ -131,8 +131,8 @@ class RfcRouter(Router):
         return timers
 
     def timeout(self, name: str) -> Answer[Router]:
-        """Handle a timer: reset the rate limit, expire an unused one-hop route, or defer to
-        Router.
+        """Handle a timer: reset the rate limit, expire an unused one-hop route, or act as
+        `Router`.
         """
         if name == RATE_TIMER:
             return self.reset_rate_limit()

@@ -25,7 +25,7 @@ def copied_often(cls: type[T]) -> type[T]:
         *(f"set_{name}(new, old.{name} if {name} is ... else {name})" for name in names),
         "return new",
     ]
-    # A slot's own setter also works on a frozen class.
+    # Assign through the descriptors of `__slots__`, which work even on a frozen class.
     scope = {f"set_{name}": getattr(cls, name).__set__ for name in names}
     scope |= {"allocate": object.__new__, "cls": cls, "__name__": __name__, "__file__": __file__}
     exec("\n ".join(lines), scope)

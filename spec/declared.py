@@ -1,10 +1,10 @@
 """Type annotations that tell the checker which fields of a state or message it may normalize.
 
-A check that allows any number of moves ends only because it merges states that behave alike. Such
+A check that allows any number of moves can end only if it merges states that behave alike. Such
 states differ only in the size of sequence numbers, in the names of brokers, or in events that are
-long finished. These annotations mark the fields that may be rewritten to make them equal. The
-checker tests that the handlers behave alike after the rewrite. An unmarked field is never
-rewritten, which can make the check endless, but not wrong.
+long finished. These annotations mark the fields that the checker may rewrite to make such states
+equal. It also tests that the handlers behave alike after the rewrite. An unmarked field is never
+rewritten, so a missing annotation can make the check endless, but not wrong.
 """
 
 from __future__ import annotations
@@ -29,8 +29,9 @@ SequenceNumber = Annotated[int, Use.SEQUENCE_NUMBER]
 Handlers may only copy the number, and compare it with 0, 1 and the same subscriber's other numbers.
 Only the subscriber makes a new number, by adding 1 to its latest.
 """
-# The types of frame numbers on an acknowledged link. Only the differences within one direction
-# matter. "Outgoing" and "incoming" are as seen by the node that holds or has sent the number.
+# The types of the sequence numbers that a link gives its messages (frames). Only differences
+# between numbers of the same direction matter. "Outgoing" and "incoming" are as seen by the node
+# that holds or has sent the number.
 OutgoingFrameNumber = Annotated[int, Use.OUTGOING_FRAME]
 IncomingFrameNumber = Annotated[int, Use.INCOMING_FRAME]
 SortedSet = Annotated[tuple[T, ...], Use.SORTED_SET]

@@ -87,7 +87,7 @@ class FilterError(UsageError):
 
 
 def _kind(value: Value) -> Literal["b", "n", "s"]:
-    """Classify a value as Boolean, number or string. `bool` is tested first, being an `int`."""
+    """Return "b", "n" or "s" for a Boolean, number or string. A `bool` is no number here."""
     if isinstance(value, bool):
         return "b"
     return "s" if isinstance(value, str) else "n"
@@ -127,7 +127,7 @@ class Constraint:
             if not isinstance(self.value, list | tuple):
                 raise FilterError(path, show(self.value), "not a list", "in takes a list of values")
             parsed = (_parse_value(path, v) for v in self.value)
-            distinct = {(_kind(v), v) for v in parsed}  # with its kind, so that true is not 1
+            distinct = {(_kind(v), v) for v in parsed}  # the kind keeps true distinct from 1
             value = tuple(v for _, v in sorted(distinct))
             kinds = "".join(map(_kind, value))
         else:
@@ -227,12 +227,12 @@ def _satisfiable(constraints: Sequence[Constraint]) -> bool:
 
 
 def _samples(constraints: Sequence[Constraint]) -> Iterator[tuple[str, Any]]:
-    """Yield sample (kind, value) pairs, of which one satisfies the constraints if any value does.
+    """Yield (kind, value) samples. If any value satisfies the constraints, so does some sample.
 
-    The constraints must not use `=` or `in`. For numbers, it suffices to try the constants, one
-    number between each two, and one beyond each end. For strings, it suffices to try "", the
-    constants, and a value just above each of those. Strings are tuples of code points here, and
-    appending -1 gives that value.
+    The constraints must not use `=` or `in`. The numbers are the constraints' constants, one number
+    between each two, and one beyond each end. The strings are "", the constants, and a value just
+    above each of those. A string is a tuple of code points here, so appending -1 gives the value
+    just above it.
     """
     yield from (("b", True), ("b", False))
     constants = [constant for c in constraints for constant in c.constants()]

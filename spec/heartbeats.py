@@ -6,8 +6,8 @@ broker that receives a new round makes the sender its next hop and forwards the 
 many missed rounds, a broker declares itself leader. Between two leaders, the smaller name wins.
 Options called readings settle what the papers leave unclear.
 
-Only the order and age of rounds matter. So the current round, `now`, may either grow, or stay fixed
-while all stored round numbers decrease.
+Only the order and age of rounds matter. So a caller may advance time in either of two ways:
+increase the current round `now`, or keep it fixed and decrease all stored round numbers.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Heartbeat(NamedTuple):
 
 
 class Senior(NamedTuple):
-    """A heartbeat with the leader's first round, for the reading priority = oldest."""
+    """A heartbeat that says since which round its leader leads, so that the oldest can win."""
 
     leader: BrokerId
     round: int
@@ -113,7 +113,7 @@ class Station:
     misses: int = 1
     readings: Readings = PRINTED
     now: int = 0  # the latest known round of any leader
-    # the leader that last timed out, and how far `now` is ahead of that leader's rounds
+    # (the leader that last timed out, `now` minus that leader's current round)
     gone: tuple[str, int] = ("", 0)
     hears: tuple[str, ...] = ()
     joined: bool = False  # the tree link to the next hop is open
@@ -143,7 +143,8 @@ class Station:
             i = replace(i, missed=i.missed + 1)
             if i.missed <= self.misses:
                 return replace(self, member=i), ()
-            # Remember the lost leader, and how far `now` is ahead of its rounds.
+            # Remember the lost leader and `now` minus its current round, so that `receive` can tell
+            # the age of its late heartbeats.
             self = replace(self, gone=(i.leader, now - i.newest - i.missed))
             i = i.stands(now)
             i = replace(i, since=now if self.readings.priority == "oldest" else 0)
@@ -154,14 +155,13 @@ class Station:
     def receive(self, sender: str, beat: Heartbeat | Senior) -> Any:
         """Accept a heartbeat, drop it (None), or defer it (LATER).
 
-        Accepting makes `sender` the next hop and forwards the heartbeat. With next-hop = patient,
-        another neighbour's heartbeat is deferred while the current next hop is in range and has
-        missed no round.
+        Accepting makes `sender` the next hop and forwards the heartbeat. With the option next-hop =
+        patient, a broker defers heartbeats from other neighbours while its next hop is in range and
+        has missed no round.
         """
         i = self.member
-        # Each leader numbers its own rounds, so estimate the current round of the heartbeat's
-        # leader. `gone` holds the leader that last timed out, and how far `now` is ahead of its
-        # rounds.
+        # To tell the heartbeat's age, estimate its leader's current round: each leader numbers its
+        # own rounds. `gone` is (the leader that last timed out, `now` minus its current round).
         if beat.leader == self.gone[0]:
             newest = self.now - self.gone[1]
         elif beat.leader == i.leader:
@@ -216,9 +216,9 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return all next hops, packed as a Violation, to check that they eventually stop changing.
+    """Return all next hops, so that the checker can see whether they eventually stop changing.
 
-    The `Violation` only carries the values; it does not mean that anything has failed.
+    The `Violation` only carries these values; nothing has failed.
     """
     return Violation(
         "next hops stay as they are from some point on",

@@ -1,7 +1,7 @@
 """Score how wrong the brokers' routing tables are, to guide a search towards failures.
 
-The scores are heuristics, not properties: a correct execution also scores above zero until the
-messages caused by a move are handled. A subscriber's component is the brokers connected to it.
+A high score is no violation: a correct execution also scores above zero while the messages caused
+by a move are in flight. A subscriber's component is the set of brokers connected to it.
 """
 
 from __future__ import annotations

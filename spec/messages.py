@@ -2,8 +2,9 @@
 
 They come from a 2019 report (TR19, Tables 1–4), a 2016 paper (RP16, Table 1) and our repaired
 protocol, mft-pubsub-r. `s` is a subscriber, `f` a filter and `e` an event. `t` is a subscriber's
-sequence number and `h` a hop count, both 0 in protocols without timestamps. Class and field names
-are stored in traces and must not change.
+sequence number and `h` a hop count. Both are 0 in protocols without timestamps.
+
+Class and field names are stored in traces and must not change.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ EventId = NewType("EventId", str)
 Interface = BrokerId | SubscriberId | PublisherId  # a broker's peer: z ∈ I_i
 
 NOBODY = SubscriberId("")  # the subscriber of an anonymous SUB (RP16 Algorithm 1)
-# replaces a next hop whose link went down (mft-pubsub-r); not a valid broker name
+# In mft-pubsub-r, the placeholder for a next hop whose link went down. No broker has this name.
 LOST = BrokerId("(lost)")
 INFINITE = 1_000_000_000  # the hop count ∞ of an unknown subscriber
 
@@ -85,7 +86,11 @@ class Uns:
 
 @dataclass(frozen=True, slots=True)
 class Pub:
-    """PUB: publish e. With the option return-to = original, `sent_for` records its recipients."""
+    """PUB: publish event e.
+
+    With the option return-to = original, `sent_for` lists its recipients, in case it is not
+    delivered.
+    """
 
     event: EventId
     sent_for: tuple[SubscriberId, ...] = ()
@@ -126,7 +131,7 @@ class Filters:
 
 @dataclass(frozen=True, slots=True)
 class BmigModular:
-    """BMIG of Algorithm 3: broker `migrated` has migrated with the subscribers attached to it."""
+    """BMIG (Algorithm 3): broker `migrated` has moved, along with its attached subscribers."""
 
     attached: tuple[SubscriberId, ...]  # C_j
     migrated: BrokerId  # b_j
@@ -141,7 +146,7 @@ class Btab:
 
 @dataclass(frozen=True, slots=True)
 class Fmig:
-    """FMIG: force the migration of the receiver."""
+    """FMIG (forced migration): the receiver must send BMIG, as if it had moved."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,8 +224,8 @@ class Turn:
 class BmigOnce:
     """BMIG of mft-pubsub-r: the first message of a broker that has opened a link.
 
-    It lists the subscribers to which the sender has a route (C) and has none (O), each with the
-    version of its filters.
+    It lists the subscribers in two sets, each with the version of its filters. The sender has a
+    route to those in C, and none to those in O.
     """
 
     children: tuple[Numbered, ...]  # C

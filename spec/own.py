@@ -45,8 +45,8 @@ class OwnProperty:
     name: str
     description: str
     is_invariant: bool  # otherwise it is checked in quiescent states
-    # For each parameter of the property, what it ranges over: "broker", "subscriber", "publisher",
-    # "link", "net" or one node's name.
+    # What each parameter of the property stands for: "broker", "subscriber", "publisher", "link",
+    # "net" or one node's name.
     parameters: tuple[tuple[str, ...], ...]
 
     @property
@@ -57,7 +57,7 @@ class OwnProperty:
 
 @dataclass(frozen=True)
 class Unparsed:
-    """A variant's message, read from a trace as plain data because loading runs no user code."""
+    """A user's message in a stored trace, kept as plain data since loading runs no user code."""
 
     kind: str
     fields: Any

@@ -53,14 +53,14 @@ class PropertyInfo:
     description: str
     source: str  # the passage in the papers that motivates the property; few state it outright
     required: bool = True  # affects the exit code even if not selected by name
-    violation_persists: bool = False  # no later state satisfies it again
+    violation_persists: bool = False  # once violated, it stays violated
     needs_timestamps: bool = False
     needs_queues: bool = False
     needs_names: bool = False  # routing entries must name their subscriber
     needs_hops: bool = False  # timestamps must include hop counts
     only: str | None = None  # the only protocol that it applies to
-    # An option in `readings.py`. The property applies only if that option is set to its first
-    # alternative to the published behaviour.
+    # The property applies only if this option of `readings.py` has its second listed value. (The
+    # first value is the published behaviour.)
     reading: str | None = None
 
 
@@ -257,13 +257,13 @@ class DeclaredNames:
 
 
 def well_formed_broker(i: Broker, declared: DeclaredNames, rules: Rules) -> Violation | None:
-    """Check the type invariant of a broker's tables.
+    """Check that a broker's tables are well formed.
 
-    All identifiers are declared, each (f, s) has at most one entry, and a next hop that is a client
-    is the entry's own subscriber.
+    All names must be declared, and each (filter, subscriber) has at most one routing entry. If an
+    entry's next hop is a client, it must be that entry's subscriber.
     """
     seen: set[tuple[FilterId, SubscriberId]] = set()
-    hops: dict[SubscriberId, Interface | None] = {}  # None: the subscriber has several
+    hops: dict[SubscriberId, Interface | None] = {}  # None if it has several next hops
     for f, z, s in i.routing:
         is_named = s in declared.subscribers if rules.names_subscribers else not s
         has_hop = z in declared.brokers or z in declared.subscribers
@@ -416,7 +416,7 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violatio
         return None
     # The (filter, subscriber) entries whose next hop y does not lead back to the sender.
     onward = [(f, s) for f, y, s in i.routing if y != z]
-    # Among the subscribers of `onward`, compare the listed ones with those that match here.
+    # Of the subscribers in `onward`, the message must list exactly those whose filters match.
     named = sorted({s for _, s in onward if s in m.matched})
     matching = sorted({s for f, s in onward if rules.matches(f, m.event)})
     if named == matching:
@@ -474,7 +474,7 @@ class View(TypingProtocol):
 
 
 def routing_converged(view: View, s: Subscriber) -> Violation | None:
-    """Check that each broker connected to s has exactly its filters and the correct next hop."""
+    """Check that each broker connected to s stores exactly s's filters, and the right next hop."""
     if not s.attached:
         return None
     home = cast(BrokerId, s.broker)
@@ -578,8 +578,9 @@ def no_stranded_event(view: View, s: Subscriber, held: Held = held_events) -> Vi
 
 
 def delivered(view: View, s: Subscriber, held: Held = held_events) -> Violation | None:
-    """Check that s has received every event in `s.owed`, except those queued in other
-    components.
+    """Check that subscriber s has received every event that it must get (`s.owed`).
+
+    An event is excused if it is queued at a broker that is not connected to s.
     """
     if not s.attached:
         return None

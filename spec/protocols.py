@@ -127,15 +127,15 @@ class Protocol:
     name: str
     title: str
     source: str
-    margin: str  # whose line numbers to cite: "" (the original paper's) or "WN23"
+    margin: str  # the paper whose lines to cite: "" (the original) or "WN23" (the journal)
     handlers: Mapping[type, str]
     migrate: str | None
     moves: frozenset[str]  # the supported environment moves
     timestamps: bool  # brokers keep a timestamp for each subscriber
     queues: bool  # brokers queue events, and get undelivered ones back when a link goes down
-    names_subscribers: bool = True  # entries are (f, z, s), not (f, z)
+    names_subscribers: bool = True  # routing entries name their subscriber
     hops: bool = True  # timestamps count hops
-    spins: bool = False  # replay to a link that is down loops forever, as its paper prints
+    spins: bool = False  # as in its paper, a replay over a link that is down never ends
     sends_unsolicited_filters: bool = False  # a broker may send FILTERS unsolicited
     repeats_uns: bool = False  # a subscriber that has dropped all filters still answers FILTERS
     broker: type[Broker] = Broker  # the local state of a broker
@@ -144,8 +144,8 @@ class Protocol:
     returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
     # handlers for the messages of optional layers
     layers: Mapping[type, str] = field(default_factory=dict)
-    # Whether a broker may run the migration algorithm when two trees merge and its child becomes
-    # its parent. The reading reroot must ask for that too.
+    # When two trees merge, a broker's child may become its parent. This says whether the broker may
+    # then run the migration algorithm. The option `reroot` must ask for that too.
     reroot_migrates: bool = True
     # Only variants set the remaining fields.
     returns: Mapping[type, str] = field(default_factory=dict)  # handlers for undelivered events
@@ -168,7 +168,7 @@ class Protocol:
         return isinstance(message, EVENT_MESSAGES) or type(message) in self.returns
 
     def printed(self) -> dict[str, str]:
-        """Return the readings that must differ from the default to follow this protocol's paper."""
+        """Return the non-default options needed to follow this protocol's paper literally."""
         return {"flush": "spin"} if self.spins else {}
 
 
@@ -381,8 +381,8 @@ class Behaviour:
     timestamp_replay: ModuleType
     returns: dict[type, Handler]
     subscriber_handlers: dict[type, Any]
-    # A variant may override the methods of brokers and subscribers, so it supplies its own
-    # `change`, `accept` and `held`.
+    # The next three functions call methods of brokers and subscribers. A variant supplies its own,
+    # since it may override those methods.
     change: Callable[..., Broker] = call_method  # calls a method that creates or relinks a broker
     accept: Callable[[Subscriber, EventId], Subscriber] = with_received
     held: Callable[[Broker, SubscriberId], tuple[EventId, ...]] = held_events
@@ -399,7 +399,7 @@ class Behaviour:
 
 
 class VariantModules(dict[str, ModuleType]):
-    """A variant's algorithm modules by name. `definition` adds its new handlers and classes."""
+    """A variant's algorithm modules by name. `definition` has the variant's whole `Protocol`."""
 
     definition: Protocol | None = None
 

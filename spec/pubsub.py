@@ -4,8 +4,9 @@ A node pairs a local state from `state.py` with the shared configuration, a `Fam
 input to the protocol's handlers. Optionally, links acknowledge and retransmit numbered frames
 (`repaired/frames.py`).
 
-A note, or ghost update, is bookkeeping that reaches a node's `noted` method without crossing a
-link. For example, a note records that an event is owed to a subscriber, and so must arrive.
+A note, or ghost update, is the checker's bookkeeping and no protocol message. It reaches a node's
+`noted` method without crossing a link. For example, a note records that an event is owed to a
+subscriber, which means that it must be delivered.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ class Family:
     publishers: tuple[PublisherId, ...]
     returns: bool = True  # in-flight messages are returned when their link goes down
     at_once: bool = False  # client links are instantaneous and need no frames
-    notes: bool = True  # record delivery obligations for the properties
+    notes: bool = True  # record which events must be delivered, for the properties
 
     @property
     def framed(self) -> bool:
@@ -140,7 +141,7 @@ class Due(NamedTuple):
     due: bool
 
 
-ANEW = "(anew)"  # passed as `instead_of` by a subscriber that declines the replay
+ANEW = "(anew)"  # as `instead_of` in `opened`: the subscriber declines the events that it missed
 
 
 class Wish(NamedTuple):
@@ -182,7 +183,7 @@ class Party(Generic[State]):
         return self.linked(other) and other not in clients and self.own.me not in clients
 
     def with_link(self, other: str) -> Self:
-        """Return the node unchanged, since its own handlers track its links."""
+        """Return the node unchanged: its link handlers already record which links are up."""
         return self
 
     without_link = with_link
@@ -243,7 +244,7 @@ class Party(Generic[State]):
         return self, [(other, frame) for frame in self.line(other).frames()]
 
     def noted(self, word: object) -> Self:
-        """Enable or disable a link's retransmission timer, as the `Due` record `word` says."""
+        """Apply the note `word`, a `Due`, which enables or disables a retransmission timer."""
         assert isinstance(word, Due)
         line = self.line(word.other)
         due = word.due and bool(line.unacknowledged)
@@ -282,13 +283,13 @@ class BrokerNode(Party[Broker]):
         return super().answer(own, sends)
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """Run the protocol's handler. For a client's PUB, also note to whom the event is owed."""
+        """Run the protocol's handler. If a client publishes, also note who must get the event."""
         own = self.own
         config = self.family
         obligations = []
         is_publication = config.notes and isinstance(message, Pub)
         if is_publication and (sender in config.publishers or sender in config.subscribers):
-            # No event is owed to its own publisher: PUB never goes back (TR19 Alg. 1 l.13).
+            # The publisher need not get its own event: PUB never goes back (TR19 Alg. 1 l.13).
             obligations = [note for note in self.debts(message) if note.to != sender]
         if isinstance(message, Mig) and config.replays_by_timestamp:
             own = self.family.acts.timestamp_replay.requeue_newer(
@@ -306,9 +307,9 @@ class BrokerNode(Party[Broker]):
     def debts(self, message: Message) -> list[Note]:
         """Return notes that record which subscribers must receive a published event.
 
-        The event is owed to each subscriber with a matching routing entry at this broker. If
-        entries name no subscriber, every subscriber gets a note with the matching filters, and
-        decides whether it has one of them.
+        These are the subscribers with a matching routing entry at this broker. If the protocol's
+        entries name no subscriber, all subscribers get a note that lists the matching filters. Each
+        then checks whether it has one of them.
         """
         assert isinstance(message, Pub)
         i = self.own
@@ -339,7 +340,9 @@ class BrokerNode(Party[Broker]):
         return self.with_own(clients.acts.change(i, "linked", other))
 
     def opened(self, other: BrokerId, instead_of: BrokerId | None) -> tuple[Self, Sends]:
-        """Run the protocol's migration from `instead_of` to `other`."""
+        """Run the protocol's migration: this broker has moved from parent `instead_of` to
+        `other`.
+        """
         i = self.family.acts.change(self.own, "linked", other)
         migrate = self.family.acts.migrate
         if migrate is None:
@@ -347,12 +350,13 @@ class BrokerNode(Party[Broker]):
         return self.answer(*migrate(i, instead_of, other, self.family.rules))
 
     def link_down(self, other: str) -> tuple[Self, Sends]:
-        """Remove the link to `other`, and send the undelivered messages to `other` again.
+        """Remove the link to `other`, and recover the messages that it did not deliver.
 
-        The link is down, so the network hands them back to `returned`.
+        They are sent again over the dead link, so that the network passes them to `returned`.
         """
-        # Take the undelivered messages from the first source that applies: events that subscribers
-        # have not acknowledged, unacknowledged frames, or messages sent after a client had left.
+        # The undelivered messages depend on the link layer. They are the events that subscribers
+        # have not acknowledged, or the unacknowledged frames, or what was sent after a client had
+        # left.
         in_flight: Iterable[Message] = ()
         if self.family.in_custody:
             in_flight = self.family.acts.custody.pending_messages(self.own, other)
@@ -374,7 +378,7 @@ class BrokerNode(Party[Broker]):
         if not self.family.protocol.queues or not self.family.protocol.carries_event(message):
             return self, ()
         if self.family.replays_by_timestamp and other in self.family.subscribers:
-            return self, ()  # the subscriber's next MIG says what it has missed
+            return self, ()  # when the subscriber returns, its timestamp shows what it missed
         on_return = self.family.acts.returns.get(type(message), self.family.acts.on_return)
         reaction = on_return(self.own, other, message, self.family.rules)  # type: ignore[arg-type]
         return self.answer(*self.stamped(reaction))
@@ -407,7 +411,7 @@ class Client(Party[State]):
         return bool(client.attached and client.broker == other)
 
     def receive(self, sender: str | None, message: Any) -> Any:
-        """Publish an application's event (sender None) once, or handle a broker's message."""
+        """Handle a broker's message or, if `sender` is None, publish the application's event."""
         if sender is not None:
             return super().receive(sender, message)
         p: Any = self.own
@@ -445,9 +449,9 @@ class SubscriberNode(Client[Subscriber]):
         return self.says(change(self.own, message.filter, self.family.rules))
 
     def handle(self, sender: str, message: Message) -> tuple[Self, Sends]:
-        """Handle a broker's message: correct its list of filters, or record a received event.
+        """Record a received event, or correct the broker's list of this subscriber's filters.
 
-        With the custody layer, the event is also acknowledged.
+        If brokers keep events until they are acknowledged (custody), also acknowledge the event.
         """
         if handler := self.family.acts.subscriber_handlers.get(type(message)):
             s = self.own

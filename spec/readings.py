@@ -1,8 +1,8 @@
 """The options that choose how to interpret the papers, where they are silent or contradictory.
 
 Each option is called a reading. For example, `queue` says whether an event is queued once per
-routing entry or once per subscriber. A reading's first value is the printed one, which takes the
-text literally. Its amended value is our correction. A verdict holds only for the chosen readings.
+routing entry or once per subscriber. A reading's first value, called "printed", takes the paper
+literally. Its "amended" value is our correction. A verdict holds only for the chosen readings.
 
 A reading with a single value only documents an interpretation, and no code depends on it.
 """
@@ -27,7 +27,7 @@ class Reading:
     # the protocols that it applies to, or HEARTBEATS; empty for all protocols
     only: tuple[str, ...] = ()
     # Whether traces omit this reading if it has its printed value. This is set for readings that
-    # were added after the trace format.
+    # are newer than the trace format.
     omit_if_printed: bool = False
 
     @property
@@ -48,8 +48,8 @@ class Reading:
 
 REPAIRED = "mft-pubsub-r"
 HEARTBEATS = ("the heartbeat overlay",)
-SINCE_TIMESTAMP = "since-timestamp"  # the value of `replay` for Phoenix's original mechanism
-PHOENIX = ("phoenix", "mft-pubsub")  # the protocol of PF12 and its successor
+SINCE_TIMESTAMP = "since-timestamp"  # `replay`: resend all events after the last one received
+PHOENIX = ("phoenix", "mft-pubsub")  # the 2012 protocol and its successor
 
 
 READINGS: tuple[Reading, ...] = (
@@ -354,7 +354,7 @@ class Readings:
     path_change: str = "next-hop"
     priority: str = "name"
     joined: str = "known"
-    removed: frozenset[str] = frozenset()  # the ABLATIONS whose value is "taken-out"
+    removed: frozenset[str] = frozenset()  # the mechanisms (keys of ABLATIONS) to remove
 
     def with_values(self, values: Mapping[str, str]) -> Readings:
         """Return a copy with these values, keyed by reading name. Raises ReadingError."""

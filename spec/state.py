@@ -243,9 +243,7 @@ class Broker:
 @copied_often
 @dataclass(frozen=True, slots=True)
 class Subscriber:
-    """A subscriber's local state. `owed`, `received` and `unwanted` are there for the
-    properties.
-    """
+    """A subscriber's local state. `owed`, `received` and `unwanted` serve the checker."""
 
     me: SubscriberId
     broker: BrokerId | None  # its current or most recent broker
@@ -261,8 +259,8 @@ class Subscriber:
     published: EventRecord[EventId] = field(default=(), kw_only=True, metadata=ADDED)
     # under replay = since-timestamp: the timestamp of the last event received
     last_timestamp: int = field(default=0, kw_only=True, metadata=ADDED)
-    # The values that a user's handlers have assigned to the fields above, as (field, value). They
-    # are kept apart, so that those handlers see them but the properties read the true values.
+    # A user's handler may assign to the fields above. Its values are stored here instead, as
+    # (field, value), so that user code sees them while the properties still read the true ones.
     overwritten: tuple[tuple[str, Any], ...] = field(default=(), kw_only=True, metadata=ADDED)
     # the events passed to `accepted` during the current call of a user's handler
     just_accepted: tuple[EventId, ...] = field(default=(), kw_only=True, metadata=ADDED)
@@ -309,10 +307,11 @@ def as_overwritten(s: Subscriber) -> Subscriber:
 def held_events(i: Broker, s: SubscriberId) -> tuple[EventId, ...]:
     """Return the events that wait for s at broker i: its queue, and others that `i.held` reports.
 
-    A user's `held` cannot hide the queue, or report an event that the broker does not store.
+    A user may override `held`, so it is not trusted: the queue always counts, and another event
+    counts only if the broker really stores it.
     """
     queued = Broker.queue(i, s)
-    others = [*filterfalse({*queued}.__contains__, i.held(s))]  # a queue may hold a thousand
+    others = [*filterfalse({*queued}.__contains__, i.held(s))]  # a set, as queues can be long
     return (*queued, *filter({*strings_in(i)}.__contains__, others)) if others else queued
 
 

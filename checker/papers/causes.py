@@ -63,7 +63,7 @@ class CauseFinder:
             after = fire(model, step, state)
             assert not isinstance(after, Disabled), "an engine's counterexample fires"
             state = after
-        # Map the Python lines to pseudocode lines, in the numbering of the paper `margin`.
+        # Map the Python lines to pseudocode lines. `margin` says which paper's numbers to use.
         lines = sorted(
             cited_lines(covered, KNOWN_PROTOCOLS[config.protocol].margin),
             key=lambda part: (part.source, part.algorithm),

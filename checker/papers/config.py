@@ -37,8 +37,8 @@ from roamcheck.spec.readings import (
 if TYPE_CHECKING:
     from .variants.variant import ProtocolChoice, Variant
 
-# The number of heartbeat periods to explore by default if the state space may be infinite, because
-# the brokers' tree may never converge.
+# The default limit on heartbeat periods. It applies if the brokers' tree may never converge, which
+# can make the state space infinite.
 DEFAULT_PERIODS = 4
 KNOWN_READINGS: dict[str, tuple[str, ...]] = {
     reading.name: reading.values for reading in ALL_READINGS
@@ -283,8 +283,9 @@ def select_properties(
 
 
 def overlay_only(scenario: Scenario) -> Scenario:
-    """Return the scenario without clients, events and client actions, to check only how the brokers
-    build their tree from heartbeats. Raises UsageError.
+    """Return the scenario without clients, events and client actions. Raises UsageError.
+
+    What remains checks only how the brokers build their tree from heartbeats.
     """
     if scenario.overlay is None:
         raise UsageError(
@@ -321,10 +322,10 @@ def overlay_only(scenario: Scenario) -> Scenario:
 
 
 def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
-    """Return whether `reading` is set to its first alternative to the published behaviour.
+    """Return whether the option `reading` has its second value; the first is the published one.
 
-    Some properties apply only then. The setting may come from `values` or from one move of the
-    scenario. A `reading` of None, for a property that needs none, gives True.
+    Some properties apply only then. The value may come from `values` or from one move of the
+    scenario. The result is True if `reading` is None, since the property then needs no option.
     """
     # KNOWN_READINGS lists the values of each option, with the first alternative at index 1.
     if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:
@@ -334,9 +335,7 @@ def deviates_from_paper(reading: str | None, scenario: Scenario, values: Reading
 
 
 def unsupported_moves(scenario: Scenario, protocol: Protocol) -> tuple[str, ...]:
-    """Return the scenario's kinds of environment action, such as "migrate", that the protocol does
-    not support.
-    """
+    """Return the scenario's kinds of move, such as "migrate", that the protocol lacks."""
     free = scenario.free
     needed = [_move_kind(move) for move in scenario.moves]
     # A kind is needed if a scripted move uses it, or if it has a budget of unscripted moves.

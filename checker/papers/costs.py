@@ -1,14 +1,14 @@
 """Compute the worst-case cost of a scenario over all its executions, for `check --cost`.
 
-There are two costs: the number of messages sent, and the longest chain of messages in which each
-causes the next. Both are longest paths in one finite weighted graph. Its nodes are the states and
-their *items*: the messages in flight, and the published events that brokers store. An execution is
-a path of states, and a causal chain is a path of items. A cost is unbounded if a cycle of positive
-weight is reachable.
+There are two costs: the number of messages sent, and the longest causal chain, in which each
+message causes the next. Both are longest paths in one weighted graph, and are unbounded if a cycle
+of positive weight is reachable. The graph has a node for each state, and for each *item* of a
+state: a message in flight, or a published event that a broker stores. Paths through states are
+executions, and paths through items are causal chains.
 
-Each event is tagged with the item that holds it (`TaggedEvent`), so this module need not know how
-brokers handle them. A message without an event is caused by the message that its sender has just
-received. If the sender received nothing, the message starts a chain.
+To find what caused an item, each event is tagged with the item that held it before the step
+(`TaggedEvent`). So this module need not know how brokers handle events. A message without an event
+is caused by the message that its sender has just received. If there is none, it starts a chain.
 """
 
 from __future__ import annotations
@@ -93,10 +93,9 @@ class UntrackedEvent(Exception):
 class CausalGraph:
     """A weighted graph with one node per state, followed by one node per item of that state.
 
-    Node 0 is the sink where all chains end. An edge between states weighs the number of messages
-    that the step sends. An edge between items leads from a cause to its effect, and weighs what the
-    delivery adds to that causal chain. `search` is the finished exploration, and a row is a state
-    encoded as one value id per slot.
+    An edge between states weighs the number of messages that the step sends. An edge between items
+    leads from a cause to its effect, and weighs what the delivery adds to the causal chain. All
+    chains end at node 0. `search` is the finished exploration of the states.
     """
 
     config: ScenarioConfig
@@ -107,7 +106,7 @@ class CausalGraph:
     # The graph nodes that start a causal chain, by message kind.
     chain_starts: defaultdict[str, set[int]] = field(default_factory=lambda: defaultdict(set))
     item_counts: dict[int, int] = field(default_factory=dict)  # by interned value id
-    # For the state being expanded: its items by slot, and each message's node by id().
+    # For the current state: the items in each part (slot), and each message's graph node by id().
     current_items: dict[Slot, Sequence[Any]] = field(default_factory=dict)
     message_nodes: dict[int, int] = field(default_factory=dict)
 
@@ -252,9 +251,9 @@ class CausalGraph:
                 else:
                     source = previous or (head if weight else 0)
                 if source:
-                    # Only an item that the delivery caused gains the delivery's weight. The
-                    # sender's copy of a message that may not have arrived does not, since that copy
-                    # has not travelled.
+                    # The chain grows only for an item that this delivery caused. A copy that the
+                    # sender keeps in case of loss ("in doubt") has not travelled, so it adds
+                    # nothing.
                     extends_chain = source == head and slot not in self.in_doubt_slots
                     yield source, node, weight if extends_chain else 0
                 elif event is not None and slot in self.from_brokers:
@@ -266,14 +265,15 @@ class CausalGraph:
     def event_of(self, message: Message) -> str | None:
         """Return the id of the event that the message carries, or None."""
         inner = unwrapped(message)
-        # A variant's message may name an event that it does not carry.
+        # A user's message may mention an event without carrying it, and then does not count.
         if type(inner) in KINDS or self.protocol.carries_event(inner):
             return getattr(inner, "event", None)
         return None
 
     def delivery_weight(self, step: Step, message: Message) -> int:
-        """Return what delivering `message` adds to a causal chain: link hops and filter matchings,
-        packed into one integer (see `unpack_chain`).
+        """Return the link hops and filter matchings that delivering `message` adds to a chain.
+
+        The counts are packed into one integer, which `unpack_chain` splits.
         """
         ends = dict(step.arguments)
         # On an acknowledged link, a frame wraps the payload.

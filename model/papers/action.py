@@ -29,7 +29,7 @@ class ScenarioAction:
     arguments: Arguments
     input_slot: SlotName
     effect: Callable[[Any], Change | str]
-    max_change: Change | None  # a superset of every effect, or None if the action is never enabled
+    max_change: Change | None  # all that `effect` might change; None if it is never enabled
     awaited_ends: tuple[Channel, ...] = ()  # link ends that must have detected any disconnect
     deferred_reason: str = ""  # why the action is disabled if its receiver defers it with LATER
 

@@ -1,7 +1,8 @@
 """Recognize traces that were recorded before a bug fix in the AODV router.
 
-A trace of release 0.1.0 (commit c5a61bd) may no longer replay. The step that differs is then run
-again with the old router. If that gives the recorded state, the fix is the cause.
+A trace of release 0.1.0 (commit c5a61bd) may no longer replay, because some step now reaches
+another state. That step is then run again with the old router. If it now reaches the recorded
+state, the bug fix explains the difference.
 """
 
 from __future__ import annotations

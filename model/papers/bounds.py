@@ -1,6 +1,7 @@
 """Work out, before the search, which links and client positions a scenario could ever have.
 
-The answers may include too much, but never too little. The model allocates state only for them.
+The model allocates state only for these links and positions. So an answer may include some that
+never occur, but must never omit one.
 """
 
 from __future__ import annotations

@@ -31,8 +31,9 @@ FREE_BUDGETS = (
 )
 HEARTBEAT_BUDGETS = ("heartbeats-lost", "heartbeats-late")
 PERIODS = "periods"
-# A subscriber that starts detached joins only once, so it gets its own budget of 1, such as "join
-# of s1". A new field of `ScenarioBudget` would instead change the digests in stored traces.
+# A subscriber that starts detached may join only once. A budget of 1 with a name such as "join of
+# s1" tracks that, because a new field in `ScenarioBudget` would change the state hashes in stored
+# traces.
 JOIN_OF = "join of "
 
 
@@ -57,8 +58,8 @@ class ScenarioBudget:
     def spent(self, losses_left: str) -> bool:
         """Return whether the environment has used up every budget that it must use.
 
-        The budgets of early retransmissions and heartbeat periods may always be left unused. So may
-        those of losses, unless `losses_left` is "not-spent".
+        It never needs to use up early retransmissions or heartbeat periods. It must use up losses
+        only if `losses_left` is "not-spent".
         """
         optional = () if losses_left == "not-spent" else ("losses", *HEARTBEAT_BUDGETS)
         unspent = (name for name, n in self.left if n and not name.startswith(JOIN_OF))
@@ -74,15 +75,16 @@ class MoveCost:
     free_budget: str = ""  # the budget that a free move uses
     starts_roaming: str = ""  # the subscriber that detaches
     stops_roaming: str = ""  # the subscriber that attaches
-    # Whether `stops_roaming` pays for its first attach from the budget "join".
+    # Whether the attaching subscriber starts detached, so that its first attach costs a "join".
     is_late: bool = False
 
     def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid.
 
-        If neither `move` nor `free_budget` is set, the move attaches a subscriber. Its first attach
-        costs one "join", and an attach after a paid detach costs nothing. Both cases share one
-        `MoveCost`, because a trace could not tell two such steps apart.
+        If neither `move` nor `free_budget` is set, the move attaches a subscriber. That costs one
+        "join" the first time, and nothing if it follows a free move's detach, which has paid
+        already. One `MoveCost` covers both cases, since two separate steps would look the same in a
+        trace.
         """
         # The text of a `Disabled` is the precondition that does not hold. `permanent` means that it
         # never will.

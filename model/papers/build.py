@@ -1,8 +1,9 @@
 """Build the `Model` that the checker searches, from a scenario for a published protocol.
 
-Its steps deliver or lose messages, detect link failures, and make the scenario's moves. A slot is
-one part of the state, such as a node or a channel. The overlay is the tree of brokers. A step that
-cannot happen gives its unmet precondition as the reason.
+The model's steps deliver or lose messages, detect link failures, and make the scenario's moves,
+such as crashes. A slot is one part of the state, such as a node or a channel. The overlay is the
+tree of brokers. A step that cannot happen yields `Disabled`, with the precondition that does not
+hold.
 """
 
 from __future__ import annotations
@@ -98,13 +99,14 @@ def action_steps(
     pending work.
     """
     if move.max_change is None:
-        # The action is never enabled, so its effect in any state is the reason why.
+        # The action is never enabled, so `effect` returns the reason for that in any state.
         disabled = Disabled(str(move.effect(layout.initial_overlay)), permanent=True)
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
     if not layout.broker:
         return iter([overlay_only_step(layout, move, cost, when_quiescent, kind)])
-    # `serves` tells the fairness check which slot's pending work the step performs. `max_accesses`
-    # must cover, for a client's move, every broker to which that client can attach.
+    # `serves` names the slot whose pending work the step performs, for the fairness check.
+    # `max_accesses` bounds the slots that it may touch. For a client's move, that includes every
+    # broker to which the client can attach.
     branches = change_steps(
         layout.factory,
         move.action,
@@ -133,10 +135,10 @@ def overlay_only_step(
     when_quiescent: bool,
     kind: StepKind,
 ) -> Step:
-    """Return an action's step in a model that has an overlay but no pub/sub nodes.
+    """Return the step for an action, in a model of only the broker tree, without pub/sub nodes.
 
-    The overlay is the broker topology, held in the slot ENVIRONMENT_SLOT. `cost` charges the
-    scenario's budget. With `when_quiescent`, the step waits until nothing else is pending.
+    The tree is in the slot ENVIRONMENT_SLOT. `cost` charges the scenario's budget. With
+    `when_quiescent`, the step waits until nothing else is pending.
     """
     ground = layout.slot[ENVIRONMENT_SLOT]
 
@@ -171,7 +173,7 @@ def acknowledge(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     u, z = channel
     slot = ("in doubt", *channel)
     ends = (("from", z), ("to", u))
-    # Dequeuing the message from the "in doubt" slot is the whole effect.
+    # The "in doubt" slot holds the unconfirmed message. The step does nothing but remove it.
     learn = lambda slots, _: iter([Outcome({}, {})])  # noqa: E731
     yield from layout.factory.make_steps(
         "acknowledge", ends, StepKind.PROTOCOL, learn, takes=slot, serves=slot
@@ -190,7 +192,7 @@ def doubt(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
         if slots[u].linked(z):
             yield Disabled(f"{u} has lost its link to {z}")
             return
-        # `head` is the message in doubt. u's handler gets it back as if z had never seen it.
+        # u gets the message `head` back as undelivered, although z has handled it.
         execution = StepExecution(layout, slots)
         execution.call(u, "returned", z, head)
         yield from (after.outcome() for after in execution.deliver_synchronous())
@@ -218,14 +220,13 @@ def retransmit(layout: ScenarioLayout, channel: Channel, early: bool = False) ->
 
     def act(slots: SlotValues, _: Any) -> Iterator[Outcome | Disabled]:
         execution = StepExecution(layout, slots)
-        # `line` is u's link-layer state for v. A loss sets its `due` flag, and `Due` below clears
-        # it.
+        # `line` is u's end of the link. Its `due` flag is set by a loss, and cleared on resending.
         line = slots[u].line(v)
         is_pending = line.unacknowledged if early else line.due
         if not is_pending or (u not in layout.broker and not slots[u].linked(v)):
             reason = f"{u} waits for {v} to acknowledge something"
             yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
-        # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
+        # The step needs a live link. HALF_OPEN means that it has failed, unnoticed by u.
         elif slots.get((HALF_OPEN, *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif not early and (slots[channel] or slots[reverse]):
@@ -255,8 +256,8 @@ def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     acknowledged link, the loss arms the retransmission timer.
     """
     u, v = channel
-    # The kinds of message that may be lost; empty means all. A `framed` protocol acknowledges and
-    # retransmits, so it needs no report of a loss.
+    # `lossy` has the kinds of message that may be lost; empty means all. A loss is not reported to
+    # the sender if links retransmit by themselves (`framed`).
     lossy = layout.assume.lossy
     is_reported = layout.assume.radio == "detected" and u in layout.broker
     is_reported = is_reported and layout.protocol.queues and not layout.framed
@@ -267,7 +268,7 @@ def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
         message_kind = kind(inner)
         if message_kind not in MESSAGE_KINDS and layout.protocol.carries_event(inner):
             message_kind = "PUB"  # a user's message with an event is lost like a PUB
-        # HALF_OPEN flags a link failure that u has not noticed. Reasons state the unmet condition.
+        # The step needs a live link. HALF_OPEN means that it has failed, unnoticed by u.
         if slots.get((HALF_OPEN, *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif lossy and message_kind not in lossy:
@@ -286,7 +287,7 @@ def lose(layout: ScenarioLayout, channel: Channel) -> Iterator[Step]:
     appends: list[SlotName] = []
     if is_reported:
         reads, appends = layout.handler_accesses(u)
-    # The slots read, and those appended to. "back" queues messages that return to u.
+    # The step's accesses: (slots read, slots appended to). "back" queues u's undelivered messages.
     accesses = [(HALF_OPEN, *channel), *reads], [("back", *channel), *appends]
     ends = (("from", u), ("to", v))
     cost = MoveCost(free_budget="losses")
@@ -318,10 +319,10 @@ def slot_label(layout: ScenarioLayout, name: SlotName) -> str:
 
 
 def append_function(layout: ScenarioLayout, name: SlotName) -> Callable[..., Value]:
-    """Return the function that appends to a slot.
+    """Return the function that adds messages to slot `name`.
 
-    Appending to a node, whose name is a string, calls its handlers. An "in doubt" slot keeps only
-    the last delivered message, until its sender learns that it arrived. The rest are FIFO queues.
+    If the slot is a node, the function calls its handlers. An "in doubt" slot keeps only the last
+    delivered message, until its sender learns that it arrived. Other slots are FIFO queues.
     """
     if isinstance(name, str):
         return partial(layout.append_to_node, name)
@@ -373,7 +374,7 @@ def build(layout: ScenarioLayout, properties: Collection[str] | None = None) -> 
             append_bounds=append_bounds(layout, all_steps),
             commute=partial(commute, layout),
         ),
-        # Fairness does not force a node to notice a failed link, which these slots flag.
+        # A fair run may leave a link failure unnoticed forever. These slots flag such failures.
         unfair_slots=frozenset(layout.slot[HALF_OPEN, *end] for end in layout.half_open_ends),
         bound=period_bound(layout.scenario),
     )

@@ -43,10 +43,11 @@ def only_appends(slot: Slot, step: Step) -> bool:
 
 
 def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> bool:
-    """Return whether the step can only tell this subscriber's slot that an event is owed to it.
+    """Return whether the step can only record, at the subscriber in `slot`, that it must get an
+    event.
 
-    That is so if the step hands a publisher's event to a broker that cannot deliver it in the same
-    step.
+    That is so if the step hands a published event to a broker that cannot deliver it to this
+    subscriber in the same step.
     """
     arguments = dict(step.arguments)
     if step.action == "publish":
@@ -67,14 +68,14 @@ def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> 
 def append_bounds(
     layout: ScenarioLayout, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
-    """Return, for each step that hands a broker a message, which slots it can append to.
+    """Return a bound on the slots to which a step can append, for each delivery to a broker.
 
-    The answer depends on the current tree of brokers, since a broker sends only to its neighbours.
-    So each value is (the tree's slot, a function from the tree to those slots). The result is empty
-    if a broker may notice a disconnect late, or runs a user's code.
+    A broker sends only to its neighbours, so the bound depends on the current tree of brokers. Each
+    bound is therefore a pair: the tree's slot, and a function from the tree to the set of slots.
+    The result is empty if a broker may notice a disconnect late, or runs a user's code.
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
-    # A variant's broker may disagree with the overlay about its neighbours.
+    # In these cases, a broker may think that it has other neighbours than the tree gives it.
     if layout.detects_separately or layout.is_variant:
         return bounds
     for step in steps:

@@ -111,7 +111,9 @@ def field_to_data(value: Any, name: str) -> JSON:
 
 @class_cache
 def _optional_fields(cls: type) -> frozenset[str]:
-    """Return the fields that are omitted while empty, so that adding one keeps older digests."""
+    """Return the fields that are omitted while empty. Adding such a field changes no stored
+    hash.
+    """
     return (
         frozenset(field.name for field in fields(cls) if field.metadata.get("omit_if_empty"))
         if is_dataclass(cls)
@@ -136,7 +138,7 @@ def _field_names(cls: Any) -> tuple[str, ...] | None:
 
 
 def canonical(value: Value, tag_item: Callable[[Value], Any] | None = None) -> str:
-    """Return an ASCII encoding that identifies a value and the names of its types."""
+    """Return an ASCII text that uniquely encodes a value, including the names of its types."""
     return json.dumps(_tagged(value, tag_item), separators=(",", ":"))
 
 
@@ -213,10 +215,10 @@ def message_from_data(data: object) -> Message:
     for cls, required, allowed in candidates:
         if required <= keys <= allowed:
             return typing.cast(Message, _build_record(cls, (), fields))
-    # No type fits. Report the error for the last one that allows the most of the given keys.
-    # A candidate is (class, required keys, allowed keys).
+    # No message class fits. Report the error for the class that allows the most of the given keys
+    # (the last, on a tie). A candidate is (class, required keys, allowed keys).
     closest = max(reversed(candidates), key=lambda candidate: len(keys & candidate[2]))[0]
-    return typing.cast(Message, _parse_record(closest, (), fields))  # names the bad key
+    return typing.cast(Message, _parse_record(closest, (), fields))  # raises for the bad key
 
 
 def _parse_record(cls: Any, path: tuple[str, ...], data: object) -> object:

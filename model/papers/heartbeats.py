@@ -1,8 +1,8 @@
 """The model's state for a tree of brokers that builds itself by heartbeats (the overlay).
 
-It holds the radio links, each broker's leader and next hop, and the heartbeats in flight. The
-brokers' behaviour is in `spec/heartbeats.py`. The current round is always number 0, and earlier
-rounds are negative. That keeps the state space finite.
+The state has the radio links, each broker's leader and next hop, and the heartbeats in flight. The
+brokers' behaviour is in `spec/heartbeats.py`. A leader floods one heartbeat per round. To keep the
+state space finite, the current round is always numbered 0, and earlier rounds are negative.
 """
 
 from __future__ import annotations
@@ -22,16 +22,17 @@ RadioChannel = tuple[BrokerId, BrokerId]  # sender, receiver
 @serialized_as("Heartbeats")
 @dataclass(frozen=True, slots=True)
 class HeartbeatOverlay(Overlay):
-    """An overlay that the brokers maintain by heartbeats.
+    """A tree of brokers that is maintained by heartbeats.
 
-    The inherited fields are derived: a link joins a broker to its next hop while they are in range.
+    The fields of `Overlay` are computed from the brokers' next hops: a link joins a broker to its
+    next hop while the two are in radio range.
     """
 
     radio: tuple[Link, ...] = ()  # the pairs that are in radio range
     members: tuple[Member, ...] = ()
     air: tuple[tuple[RadioChannel, tuple[Heartbeat, ...]], ...] = ()  # in flight, in FIFO order
     late: tuple[tuple[RadioChannel, Heartbeat], ...] = ()  # delayed; may arrive at any later time
-    misses: int = 1  # rounds without a heartbeat, before a broker stands as leader
+    misses: int = 1  # missed rounds that a broker tolerates before it becomes leader
     half: bool = False  # the round's second half has begun (option next-hop = patient)
     # The brokers whose next hop is back in range, and which rejoin it on its next heartbeat. This
     # is used only with the option short-break = migrates.
@@ -39,10 +40,9 @@ class HeartbeatOverlay(Overlay):
 
     @property
     def has_pending_leader(self) -> bool:
-        """Whether a leader has yet to begin this round, or a follower is due to become a leader.
+        """Whether a leader has yet to send this round's heartbeat, or a broker must become leader.
 
-        A leader has no `hop`, and its `newest` round is negative until it begins round 0. A
-        follower is due once it has missed more than `misses` rounds.
+        A broker must become leader once it has missed more than `misses` rounds.
         """
         return any(i.newest < 0 if i.hop is None else i.missed > self.misses for i in self.members)
 
@@ -63,11 +63,11 @@ class HeartbeatOverlay(Overlay):
     def with_members(
         self, members: tuple[Member, ...], radio: tuple[Link, ...]
     ) -> HeartbeatOverlay:
-        """Return the overlay with these members and radio links, and its derived fields updated.
+        """Return the overlay with these broker states and radio links, and the tree that results.
 
-        A tree link joins a member to its next `hop` if they are in radio range. A broker in
-        `healed` has regained range but is not joined until the next heartbeat. A member without a
-        next hop keeps its `last` one as its parent, and is then listed in `tops`.
+        A tree link joins a broker to its next hop if they are in radio range. The brokers in
+        `healed` are an exception: they are back in range, but wait for the next heartbeat. A broker
+        that has lost its next hop still has it as its parent, and is listed in `tops`.
         """
         hops = {i.me: link(i.me, i.hop) for i in members if i.hop is not None}
         healed = tuple([b for b in self.healed if hops.get(b) in radio])

@@ -130,7 +130,7 @@ def initial_brokers(
         sources = tuple([p.me for p in publishers if p.broker == b])
         cls = layout.protocol.broker
         i = layout.acts.change(cls, "fresh", b, neighbours.get(b, ()), local, sources, parent)
-        table = tuple(sorted(dict.fromkeys(routing[b])))  # entries without a name can coincide
+        table = tuple(sorted(dict.fromkeys(routing[b])))  # entries without a subscriber may repeat
         yield layout.acts.change(i, "settled", table, tuple(stamps[b]), next_hops[b])
 
 

@@ -133,12 +133,12 @@ class ScenarioLayout(NodeLayout):
         policy = LinkPolicy(
             is_fifo=True,
             synchronous=frozenset(client_channels if self.instant else ()),
-            returns_in_flight=not lost and not self.layered,  # a link layer tracks them itself
+            returns_in_flight=not lost and not self.layered,  # layered links keep their own copies
         )
         link_slots = self.link_slots(brokers, subscribers, client_channels)
         super().__init__(nodes, [ENVIRONMENT_SLOT, BUDGET, *nodes, *link_slots], policy)
-        # Without branching, the factory caches nothing, so it never compares a proof's symbolic
-        # values.
+        # This factory caches nothing, so it never has to compare states. That matters in proofs,
+        # where states hold symbolic values.
         self.factory = StepFactory(self)
 
         self.outgoing_channels: dict[str, list[Channel]] = {
@@ -181,8 +181,9 @@ class ScenarioLayout(NodeLayout):
             channels += [c for c in client_channels if self.framed or c[1] in receivers]
         from_brokers = [channel for channel in channels if channel[0] in brokers]
         returnable = [*from_brokers]
-        # The link ends (node, peer) that can notice a failure late. With BROKERS_APART, only links
-        # between brokers have such ends. A client notices late only if its broker crashes.
+        # `half_open` lists the link ends (node, peer) that can notice a failure late. Under the
+        # assumption BROKERS_APART, only links between brokers have such ends. Otherwise a broker
+        # can also be late about a client, and a client about its broker's crash.
         half_open = broker_channels if self.detects_separately else []
         if self.detects_separately and assume.notice != BROKERS_APART:
             half_open = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
@@ -190,7 +191,7 @@ class ScenarioLayout(NodeLayout):
             returnable += [(b, c) for c, b in visits if c in subscribers and self.instant]
         returns_later = assume.bounce == "later" and self.protocol.queues
         # An "in doubt" slot keeps the last handled message until its sender learns that it arrived.
-        # A link layer tracks that itself.
+        # Links with acknowledgements (`layered`) need no such slot.
         is_doubtful = assume.in_flight == "doubtful" and not self.layered
         return [
             *channels,
@@ -274,9 +275,10 @@ class ScenarioLayout(NodeLayout):
         return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Return the calls that record at a broker that subscriber `other` has left unnoticed.
+        """Return the handler calls that record at a broker that subscriber `other` has left.
 
-        There is one call if client links deliver instantly, and none otherwise.
+        The broker's protocol has not noticed yet. The record is needed only if client links deliver
+        instantly, so the list is empty otherwise.
         """
         is_unreachable = self.instant and other in self.subscriber
         return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []
@@ -309,10 +311,13 @@ class ScenarioLayout(NodeLayout):
         return reads, [*appends, *(self.subscriber if sender in self.event_source else ())]
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
-        """Return the slots that a change may access. `move_input` holds a moving client's links."""
-        # The link ends (node, peer) that notice a failure in this step, and in a later one.
-        # HALF_OPEN flags an unnoticed failure, and "back" queues messages that return to their
-        # sender.
+        """Return the slots that a change to the network may read, and those that it may append to.
+
+        If a client acts, `move_input` has the brokers to which it may be attached.
+        """
+        # `now` has the link ends (node, peer) that notice a failure in this step, and `later` the
+        # rest. A HALF_OPEN slot flags an unnoticed failure, and a "back" slot queues undelivered
+        # messages.
         now, later = self.split_by_detection(change.falls, change.cuts)
         reads: list[SlotName] = [(HALF_OPEN, *channel) for channel in (*now, *later)]
         reads += [end for pair in change.meets for end in pair]
@@ -324,8 +329,9 @@ class ScenarioLayout(NodeLayout):
         reads += [name for channel in now for name in (channel[0], channel)]
         reads += [name for actor in change.forgets for name in (actor, *self.volatile_slots(actor))]
         reads += [to for _, to, _ in change.opens]
-        # The nodes whose handlers may send, each with the brokers that it reaches if it is a
-        # client. Over a synchronous (`instant`) link, that broker's handler runs in this step too.
+        # `senders` has the nodes that may send in this step. A client is paired with the brokers
+        # that it may send to. Over a synchronous (`instant`) link, their handlers run in this step
+        # too.
         senders: list[tuple[str, Any]] = [
             (node_name, ()) for node_name, _ in now if node_name in self.broker
         ]

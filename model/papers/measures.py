@@ -44,8 +44,9 @@ def measures(layout: ScenarioLayout) -> tuple[Measure, ...]:
 def _summed(
     layout: ScenarioLayout, measure: Callable[[View, Subscriber], int]
 ) -> Callable[[tuple[Value, ...]], float]:
-    """Return a function of (overlay, *brokers, *subscribers) that sums `measure` over
-    subscribers.
+    """Return a function that sums `measure` over all subscribers.
+
+    Its argument is the tuple (tree of brokers, *brokers, *subscribers).
     """
     names: tuple[BrokerId, ...] = tuple(layout.broker)
 

@@ -1,10 +1,11 @@
 """Define what a scenario's environment can do: client actions, link failures, moves and crashes.
 
-Each action's `effect` reads either one client's links or the overlay, the tree of brokers. It
-returns a `Change` to the network, to which the nodes' handlers react, or else a text that names an
+Each action has a function `effect`, which reads either one client's links or the tree of brokers
+(the overlay). It returns a `Change` to the network or, if the action is disabled, a text with the
 unmet precondition. `max_change` includes every change that the action could make, so the search
-knows what it may touch. A scenario either lists a move, or lets the search choose it as a free
-move.
+knows what it may touch.
+
+A listed move is scripted in the scenario. A free move is chosen by the search, within a budget.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from .rounds import HeartbeatRounds
 def moves(layout: ScenarioLayout) -> Iterator[tuple[ScenarioAction, MoveCost, bool]]:
     """Yield each listed and free move as (action, cost, whether it waits for quiescence)."""
     for move in layout.scenario.moves:
-        # A listed attach also completes a free move in which the subscriber has detached.
+        # If a free move has detached this subscriber, a listed attach completes that move.
         attaching = (move.subscriber or "") if move.do == "attach" else ""
         action = listed_action(layout, move)
         arguments = (*action.arguments, ("move", move.id))
@@ -58,7 +59,7 @@ def listed_action(layout: ScenarioLayout, move: ScenarioMove) -> ScenarioAction:
             assert move.link is not None
             u, v = map(BrokerId, move.link)
             has_heartbeats = layout.scenario.overlay is not None
-            # With heartbeats, the move changes radio range. Otherwise it can only be a link-down.
+            # With heartbeats, a link move changes radio range. Without them, only link-down exists.
             return (
                 HeartbeatRounds(layout).link_move(move.do, u, v)
                 if has_heartbeats
@@ -284,7 +285,8 @@ def merge(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     u becomes a child of v, so u's tree loses its leader. Later `turn` steps reverse the next hops
     on the path from u to that old leader.
     """
-    # The unmet condition. If no link can go down, components never split again.
+    # The precondition to report if u and v are already connected. It can never hold again if no
+    # link can go down.
     joined = f"{u} and {v} are in different components"
     joined = joined if may_lose_link(layout.scenario) else PermanentReason(joined)
 
@@ -292,7 +294,7 @@ def merge(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
         if v in overlay.component(u):
             return joined
         both = {*overlay.component(u), *overlay.component(v)}
-        # Under merges = wait, an unfinished merge in either component blocks this one.
+        # With the option merges = wait, earlier merges in both trees must finish first.
         if layout.rules.readings.merges == "wait" and any(
             path[0] in both for path in overlay.turning
         ):
@@ -351,12 +353,12 @@ def crash(layout: ScenarioLayout, b: BrokerId, volatile: bool) -> ScenarioAction
 
 
 def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
-    """Return the action that points broker b's next hop at the new leader after two trees merge.
+    """Return the action that reverses broker b's next hop, towards the new leader after a merge.
 
     Depending on the `reroot` option, b also runs the migration algorithm.
     """
-    # The repaired protocol does not migrate on a reversal. The name "reroot-is-nothing" in
-    # `removed` turns that rule off, so that every reversal migrates.
+    # Our repaired protocol does not migrate when a next hop is reversed. If that rule
+    # ("reroot-is-nothing") is removed, every reversal migrates.
     readings = layout.rules.readings
     migrates = layout.protocol.reroot_migrates and readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in readings.removed
@@ -373,9 +375,9 @@ def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
             environment=overlay.after_turn(b),
         )
 
-    # `max_change` serves only to find the slots that the action may access. Those depend on b
-    # alone, so the two parents here are placeholders. If trees can never merge, `max_change` is
-    # None and the action is never enabled.
+    # `max_change` serves only to find which parts of the state the action may access. Those depend
+    # on b alone, so the parents here are placeholders. If trees can never merge, None disables the
+    # action.
     follows = ((b, b, None),) if migrates else ()
     max_change = Change(follows=follows) if may_merge(layout.scenario) else None
     return ScenarioAction(

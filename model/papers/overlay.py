@@ -1,8 +1,8 @@
 """The links between a scenario's brokers, which form a forest called the overlay.
 
-Each tree is rooted at a leader, and a broker's parent is its next hop to that leader. When two
-trees merge, one is re-rooted: the next hops on the path to its old leader are reversed, one per
-step.
+Each tree is rooted at a leader, and a broker's parent is its next hop to that leader. When a new
+link merges two trees, one of them is re-rooted: the next hops on the path from that link to its old
+leader are reversed, one per step.
 """
 
 from __future__ import annotations
@@ -127,9 +127,10 @@ class Overlay:
         return replace(self, links=tuple(sorted((*self.links, link(u, v)))))
 
     def without_link(self, u: BrokerId, v: BrokerId) -> Overlay:
-        """Return the overlay without this link. Re-rooting paths that cross it are cut there.
+        """Return the overlay without this link.
 
-        An end whose parent was the other end joins `tops`: it now leads its own subtree.
+        An end whose parent was the other end now leads its own subtree, and is added to `tops`. A
+        merge that was to reverse next hops across the link stops there.
         """
         removed = link(u, v)
         orphans = [b for b, other in ((u, v), (v, u)) if self.parent(b) == other]
@@ -145,8 +146,8 @@ class Overlay:
     def after_migration(self, b: BrokerId, to: BrokerId) -> Overlay:
         """Return the overlay in which b, whose old link is down, is a child of `to`.
 
-        An unfinished merge may be reversing the next hops on a path that ends at b. That path is
-        extended from `to` up to the leader of `to`.
+        If b is the old leader in an unfinished merge, the path of next hops to reverse ends at b.
+        That path is extended through `to`, up to the leader of `to`.
         """
         ahead = self.path_to_leader(to)
         turning = tuple(
@@ -172,11 +173,9 @@ class Overlay:
         return {path[1]: path[0] for path in reversed(self.turning)}
 
     def after_turn(self, b: BrokerId) -> Overlay:
-        """Return the overlay after b has reversed its next hop, which advances its re-rooting
-        path.
-        """
+        """Return the overlay after b has reversed its next hop, as one step of a merge."""
         towards = self.next_turns()[b]
-        # Advance the oldest path that waits for b. One with a single broker left is finished.
+        # Advance the oldest merge that waits for b. A path of one broker is finished.
         index = next(k for k, path in enumerate(self.turning) if path[:2] == (towards, b))
         paths = (path[1:] if k == index else path for k, path in enumerate(self.turning))
         return replace(

@@ -1,7 +1,8 @@
 """Evaluate the properties that a user adds to a bundled protocol, in searches and random runs.
 
-A property is a function whose parameters range over nodes, links or the whole network. The node or
-link chosen for a parameter is its subject. The function is called for each choice of subjects.
+A property is a function whose parameters each stand for a node, a link or the whole network. The
+node or link passed for a parameter is called a subject. The function is called for each combination
+of distinct subjects.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ def choices(
 
 
 def touching(ranges: list[list[Subject]], changed: Collection[Subject]) -> list[tuple[Any, ...]]:
-    """Return the part of `product(*ranges)` with a changed subject, without visiting the rest."""
+    """Return the tuples of `product(*ranges)` that contain a changed subject, skipping the rest."""
     if not ranges:
         return []
     first, *rest = ranges
@@ -72,7 +73,7 @@ def arguments_of(
     value: Callable[[Any], Any],
     net: Callable[[], Net],
 ) -> tuple[Any, ...] | None:
-    """Return the arguments of a property's call, or None if one is a link that is down.
+    """Return the property's arguments for the `chosen` subjects, or None if a chosen link is down.
 
     `value` returns a node's local state or a channel's messages.
     """
@@ -104,8 +105,8 @@ def violation_of(
         while role in values:
             role = f"other {role}"
         values[role] = subject if isinstance(subject, str) else "–".join(subject)
-    # The user's text is only a detail. It may name nodes, which change when a failure is shrunk,
-    # whereas the violation's main text must stay the same.
+    # The user's text goes into the details, not the main text. The main text must stay the same
+    # while a failing run is shrunk, and the user's text may name nodes that change.
     if isinstance(result, str) and result.strip():
         values["why"] = printable(" ".join(result.split()))
     return Violation(own.description, tuple(values.items()))

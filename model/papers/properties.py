@@ -25,8 +25,8 @@ from .overlay import Overlay, OverlayView
 Values = tuple[Any, ...]
 SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]
 
-# If several of these fail at once in a random run, the first is the main failure. A lost event
-# matters more than its cause.
+# The order matters: if several of these fail at once in a random run, the first is reported as the
+# main failure. A lost event comes before its cause.
 SUBSCRIBER_PREDICATES: dict[str, SubscriberPredicate] = {
     "delivered": p.delivered,
     "eventual-delivery": p.delivered,
@@ -55,7 +55,8 @@ def bind_properties(layout: ScenarioLayout, names: tuple[str, ...]) -> Iterator[
     """Yield the named properties that apply to the protocol, in the registry's order."""
     for info in p.PROPERTIES.values():
         if info.name in names and p.not_applicable(info, layout.protocol) is None:
-            # A delivery property is vacuous unless some state owes a subscriber an event.
+            # A delivery property tests nothing unless, in some state, a subscriber must get an
+            # event. `premise` detects such states.
             premise = (
                 tuple(
                     Predicate((slot,), _has_delivery_obligation)
@@ -79,9 +80,8 @@ def bind_properties(layout: ScenarioLayout, names: tuple[str, ...]) -> Iterator[
 def predicates(layout: ScenarioLayout, name: str) -> Iterator[Predicate]:
     """Yield the predicates of the named property, each over as few slots as possible.
 
-    `layout.broker`, `subscriber`, `channel` and `returned` map names to slot indices. Each check
-    receives the values of its slots in the order given. "eventual-quiescence" is about termination
-    alone, so it has no predicate.
+    A predicate's check receives the values of its slots in the order given. The property
+    "eventual-quiescence" is about termination alone, so it has no predicate.
     """
     match name:
         case "well-formed":
@@ -135,7 +135,7 @@ def predicates(layout: ScenarioLayout, name: str) -> Iterator[Predicate]:
         case "publisher-order":
             for slot in layout.subscriber.values():
                 yield Predicate(_with_event_sources(layout, slot), _publisher_order)
-        # Routing entries that name no subscriber can be checked only for all of them at once.
+        # If routing entries name no subscriber, all subscribers must be checked together.
         case "routing-converged" if not layout.rules.names_subscribers:
             reads = (layout.overlay, *layout.broker.values(), *layout.subscriber.values())
             yield Predicate(reads, partial(_static_converged, layout))
@@ -178,8 +178,8 @@ def universe_of(layout: ScenarioLayout) -> p.DeclaredNames:
     )
 
 
-# The functions below do not `cast` their values, since they run too often. `predicates` guarantees
-# the types.
+# The functions below skip `typing.cast`, since they run very often. `predicates` passes them values
+# of the right types.
 
 
 def _check_overlay(

@@ -1,7 +1,8 @@
 """The model's steps for brokers that build their own tree, the overlay, by radio heartbeats.
 
-In each round, a leader sends a heartbeat, and the other brokers relay it. The scenario changes only
-who is in radio range. Migrations, partitions and merges then follow from the heartbeats.
+In each round, a leader sends a heartbeat, and the other brokers relay it. A broker that accepts one
+makes its sender the next hop. The scenario's link moves change only who is in radio range, and the
+tree then adapts through the heartbeats.
 
 Options called readings settle what the papers leave unclear. An action that cannot happen returns a
 text that names its unmet precondition.
@@ -34,7 +35,7 @@ class OverlayStep(NamedTuple):
     action: ScenarioAction
     kind: StepKind
     cost: MoveCost | None = None
-    only_when_quiescent: bool = False  # wait until only heartbeats are pending
+    only_when_quiescent: bool = False  # wait until nothing but heartbeats is pending
 
 
 class HeartbeatRounds:
@@ -57,11 +58,11 @@ class HeartbeatRounds:
         self.drains = bool(layout.broker) and self.readings.old_link != "falls"
 
     def steps(self) -> Iterator[OverlayStep]:
-        """Yield the overlay's own steps, excluding the scenario's moves.
+        """Yield the steps of the heartbeat protocol.
 
-        A leader begins a round (`beat`), a broker that misses too many becomes a leader (`stand`),
-        and heartbeats are received (`hear`). "half" and "period" advance time once nothing else is
-        pending. `rules.lost` and `rules.late` are the budgets for losing and delaying heartbeats.
+        A leader begins a round (`beat`), a broker receives a heartbeat (`hear`), or it becomes a
+        leader after missing too many (`stand`). Time advances by half or whole rounds once nothing
+        else is pending. Heartbeats may also be lost or delayed, within the scenario's budgets.
         """
         for b in self.brokers:
             yield OverlayStep(self.beat(b), StepKind.PROTOCOL)
@@ -110,8 +111,8 @@ class HeartbeatRounds:
         u, receiver = channel
         beat = dict(overlay.air)[channel][0]
         i = overlay.member(receiver)
-        # There is nothing to wait for if the receiver leads, if u is its next hop, or if it has
-        # already missed too many rounds.
+        # Do not wait if the receiver is a leader, if the sender u is already its next hop, or if it
+        # has missed too many rounds.
         if i.hop in (None, u) or i.missed > self.rules.misses:
             return False
         assert i.hop is not None
@@ -148,8 +149,8 @@ class HeartbeatRounds:
         """Begin the next round, ageing all round numbers, or return the unmet condition."""
         if not overlay.idle:
             return "the current round is complete"
-        # Rounds count back from the current one, 0. Ageing stops at `oldest`, which keeps the state
-        # space finite. Only a broker with a next hop can miss a round.
+        # Round numbers count back from the current round, 0. They never fall below `oldest`, which
+        # keeps the state space finite. A leader cannot miss a round.
         oldest = -self.rules.misses - 2
         members = tuple(
             [
@@ -167,8 +168,8 @@ class HeartbeatRounds:
 
         From then on, a broker that has not heard its next hop accepts other heartbeats.
         """
-        # The first half ends when nothing else can happen in it: no broker has yet to begin the
-        # round or become a leader, and the head of every channel (`air`) is waiting.
+        # The first half ends when nothing else can happen in it. No broker may be due to begin the
+        # round or become a leader, and the first heartbeat of every channel must be deferred.
         all_deferred = (
             overlay.air
             and not overlay.has_pending_leader
@@ -208,7 +209,7 @@ class HeartbeatRounds:
             i = overlay.member(b)
             if i.missed <= self.rules.misses:
                 return f"{b} has missed more than {self.rules.misses} of its leader's rounds"
-            # 0 is the current round. The `last` next hop matters only to pub/sub brokers.
+            # 0 is the current round. Only pub/sub brokers need `last`, the previous next hop.
             after = i.stands(0)
             after = after if self.layout.broker else replace(after, last=None)
             return self.next_hop_change(overlay, overlay.with_member(after), b)
@@ -271,10 +272,10 @@ class HeartbeatRounds:
     ) -> Change:
         """Return the link changes that result when b takes another next hop or becomes a leader.
 
-        `overlay` and `after` are the states before and after b's decision. Depending on the reading
-        old-link, a dropped link fails (`falls`) or closes gracefully (`parts`). b then opens a link
-        to its new next hop, or only `follows` it if that link is already up. A broker in `healed`
-        has regained radio range of its old next hop, and rejoins it as if it were new.
+        `overlay` and `after` are the states before and after b's decision. A dropped link either
+        fails or closes gracefully, depending on the option old-link. b opens a link to its new next
+        hop, unless that link is already up. If b's old next hop is back in radio range (`healed`),
+        b rejoins it as if it were new.
         """
         # A model of the overlay alone has no pub/sub brokers to notify.
         if not self.layout.broker:
@@ -295,19 +296,18 @@ class HeartbeatRounds:
         return Change(falls=falls, opens=opens, follows=follows, parts=parts, environment=after)
 
     def max_change(self, b: BrokerId, u: BrokerId | None = None) -> Change:
-        """Return every link change that can occur when broker b leaves its parent (for u, if
-        given).
+        """Return every link change that can occur when b leaves its parent, and joins u if given.
 
-        The result tells the search which parts of the state the step may touch. Depending on the
-        reading old-link, dropped links fail (`falls`) or close gracefully (`parts`). The link to u
-        is either new (`opens`) or already up (`follows`).
+        The result tells the search which parts of the state the step may touch. Dropped links fail
+        (`falls`) or close gracefully (`parts`), depending on the option old-link. The link to u is
+        either new (`opens`) or already up (`follows`).
         """
         # A model of the overlay alone has no pub/sub brokers to notify.
         if not self.layout.broker:
             return Change()
         dropped = tuple([(b, v) for v in self.layout.linkable[b]])
         falls, parts = (dropped, ()) if self.readings.old_link == "falls" else ((), dropped)
-        # The third item, the former parent, does not affect the footprint.
+        # The former parent is left as None: it does not affect what the step may touch.
         joins = () if u is None else ((b, u, None),)
         return Change(falls=falls, opens=joins, follows=joins, parts=parts)
 
@@ -373,11 +373,12 @@ class HeartbeatRounds:
                 tuple([radio_link for radio_link in overlay.radio if b not in radio_link])
             )
             if volatile:
-                # It has no next hop, and round -1 means that it has yet to begin the current one.
+                # b leads itself. Round -1 means that it has yet to begin the current round, 0.
                 after = after.with_member(Member(b, b, None, -1))
             peers = (*clients, *overlay.neighbours(b)) if layout.broker else ()
             falls = tuple((b, z) for z in peers)
-            # With `drains`, radio links outside the tree may still carry messages, so cut them too.
+            # Former neighbours may still have messages in flight (`drains`), so cut those links
+            # too.
             others = tuple(
                 pair for pair in overlay.radio if b in pair and pair not in overlay.links
             )

@@ -1,8 +1,8 @@
 """Algorithms 1–7 of the technical report TR19, transcribed line by line as pure functions.
 
-They route published events through a tree of brokers while clients and brokers move.
-`spec/README.md` says which file is which. `clients.py` and `returns.py` add what the papers
-describe only in prose.
+TR19 is Amozarrain and Larrea's 2019 report on publish/subscribe. Its algorithms route events
+through a tree of brokers while clients and brokers move. `spec/README.md` says which file is which.
+`clients.py` and `returns.py` add what the papers describe only in prose.
 
 Functions follow the paper's order and notation: broker `i` handles message `m` from peer `z`. A
 handler unpacks `m` into the paper's letters, collects its messages in `sends`, and returns them
@@ -11,5 +11,5 @@ and `NOT_MODELLED` lists the lines without code. Each ambiguous passage is a nam
 reading (`spec/readings.py`).
 
 Edit with care: `checker/papers/coverage/` parses the tags and the first paragraph of each module
-docstring. Mutants (deliberate bugs) quote source text and function names.
+docstring. Deliberate bugs (mutants) are planted by matching source text and function names.
 """

@@ -1,8 +1,8 @@
 """TR19 Algorithm 1: Simple Routing with mobile clients (lines 1–34).
 
 These handlers of a publish/subscribe broker follow a 2019 report (TR19). Broker `i` gets message
-`m` from peer `z`. MIG announces that subscriber `s` has moved. Where the text is unclear, an option
-in `rules.readings` (a reading) picks the meaning.
+`m` from peer `z`. The message MIG announces that subscriber `s` has moved away from broker `b`.
+Where the report is unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -52,8 +52,8 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
         via_y = [s for f, hop, s in i.routing if hop == y and rules.matches(f, e)]  # l.18
         if not i.is_up(y):  # l.17
             for s in via_y if rules.readings.queue == "per-entry" else dict.fromkeys(via_y):
-                # The paper queues e once per matching filter. The other reading removes the
-                # repeats.
+                # The paper queues e once per matching filter. An option queues it once per
+                # subscriber.
                 i = i.enqueued(e, s)  # l.19
         else:
             sends.append(Send(y, rules.pub(e, via_y)))  # l.20–21
@@ -61,9 +61,10 @@ def on_pub(i: Broker, z: Interface, m: Pub, rules: Rules) -> Reaction:  # l.11
 
 
 def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.22
-    """Handle MIG(s, b): reroute s, notify its old path and replay its queue (lines 22–34).
+    """Handle MIG(s, b): route s via z, forward MIG on the old route, replay its queue (lines
+    22–34).
 
-    Readings: mig-stop (line 28), mig-next-hop (line 30) and replay (line 34).
+    The options mig-stop, mig-next-hop and replay affect lines 28, 30 and 34.
     """
     s, sends = m.subscriber, []
     # The paper forwards MIG only as far as broker b. With `by_table`, MIG follows the old route to

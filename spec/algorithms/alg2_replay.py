@@ -1,9 +1,10 @@
 """TR19 Algorithm 2: Simple Routing with mobile clients, message replay (lines 35–48); WN23
 Algorithm 2 (lines 39–56).
 
-A broker queues the events for an unreachable subscriber, and later sends them as REP messages. The
-2019 report (TR19) and its journal version (WN23) differ if the link for that replay is down: TR19
-returns (line 40), and WN23 loops forever. The option `readings.flush` chooses between them.
+A broker queues the events for an unreachable subscriber, and later replays them as REP messages.
+TR19 is a 2019 report, and WN23 its journal version. They differ if the link is down during a
+replay: TR19 stops (line 40), and WN23 loops forever. The option `readings.flush` chooses between
+them.
 """
 
 from __future__ import annotations

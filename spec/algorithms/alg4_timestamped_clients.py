@@ -1,9 +1,11 @@
 """TR19 Algorithm 4: mobile clients with timestamps (lines 1–26); WN23 Algorithm 1 (lines 1–38).
 
-These broker handlers follow a 2019 report (TR19) and its journal version (WN23). A subscriber's
-message carries a sequence number t and a hop count h. It is fresh if t exceeds the stored number,
-or equals it with fewer hops. MIG announces that the subscriber has moved. Where the text is
-unclear, an option in `rules.readings` (a reading) picks the meaning.
+These handlers of a publish/subscribe broker follow a 2019 report (TR19) and its journal version
+(WN23). A subscriber's messages carry a timestamp: a sequence number t and a hop count h. A message
+is fresh if its t exceeds the one that the broker stores, or equals it with fewer hops. The message
+MIG announces that the subscriber has moved.
+
+Where the papers are unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ NOT_MODELLED: dict[str, str] = {
 
 def is_fresh(i: Broker, s: SubscriberId, t: int, h: int, rules: Rules) -> bool:
     """Return whether a message's (t, h) is fresher than the timestamp that i stores for s."""
-    # The paper compares h, but stores h + 1. With guard-hop = path, h + 1 is compared too.
+    # The paper compares h, although it stores h + 1. The option guard-hop = path compares h + 1.
     return fresher(Timestamp(t, h + 1 if rules.readings.guard_hop == "path" else h), i.stamp(s))
 
 
@@ -68,10 +70,10 @@ def on_uns(i: Broker, z: Interface, m: Uns, rules: Rules) -> Reaction:
 
 
 def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:
-    """Handle MIG(s, b, t, h): if fresh, reroute s and replay its queue (lines 13–26).
+    """Handle MIG(s, b, t, h): if fresh, route s via z and replay its queue (lines 13–26).
 
-    Readings: stale-mig (line 13), mig-stop (line 20), mig-next-hop (line 22) and replay (line 26).
-    WN23 line 19 misprints the previous broker b as f (reading mig-argument).
+    b is the previous broker of s, which WN23 line 19 misprints as f (option mig-argument). The
+    options stale-mig, mig-stop, mig-next-hop and replay affect lines 13, 20, 22 and 26.
     """
     s, b, t, h = m.subscriber, m.previous, m.t, m.h
     # The paper forwards MIG only as far as broker b. With `by_table`, MIG follows the old route to

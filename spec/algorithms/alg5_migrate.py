@@ -26,10 +26,11 @@ def migrate(  # l.1 | WN23 l.57
 ) -> Reaction:
     """Move broker i from parent b_o to b_n: send BMIG, and replay the events queued for O.
 
-    The link to b_n is already up. Readings: announce (line 4), old-set (line 5), children (line 8).
+    The link to b_n is already up. The options announce, old-set and children affect lines 4, 5 and
+    8.
     """
     C, O = set(), set()  # l.2–3 | WN23 l.58–59
-    # Classify the subscribers by the state from before line 7 reroutes any of them.
+    # Line 7 changes routes during the loop, so classify subscribers by the original state.
     before = i
     # Lines 6 and 9 add the same triple, so `stamped` builds it once.
     for s, z in announced(i, rules):  # l.4 | WN23 l.60
@@ -54,7 +55,7 @@ def announced(i: Broker, rules: Rules) -> list[tuple[SubscriberId, Interface | N
     pairs: list[tuple[SubscriberId, Interface | None]] = [
         (s, z) for s, z in dict.fromkeys((s, z) for _, z, s in i.routing)
     ]
-    # The paper omits a subscriber whose last filter is gone. This reading lists it too.
+    # The paper omits a subscriber that has dropped all its filters. This option lists it.
     if rules.readings.announce == "known":
         pairs += [(s, None) for s, _ in i.timestamps if not i.entries(s)]
     return pairs
@@ -68,12 +69,12 @@ def is_old(
     b_n: BrokerId,
     rules: Rules,
 ) -> bool:
-    """Return whether s belongs in O, outside the migrating branch (line 5, reading old-set)."""
-    # A subscriber without a routing entry (reading announce) has no next hop into the subtree.
+    """Return whether s, with next hop z, is outside the moving subtree, and so in O (line 5)."""
+    # z is None if s has no routing entry, so nothing places s in the subtree.
     if z is None:
         return True
-    # The paper tests only whether z is the old parent. The other reading accepts any z that fails
-    # `has_live_hop`.
+    # The paper puts s in O only if z is the old parent. With the other value of old-set, s is in O
+    # whenever `has_live_hop` is false.
     if rules.readings.old_set == "parent":
         return z == b_o
     return not has_live_hop(i, s, z, b_n)
@@ -81,7 +82,7 @@ def is_old(
 
 def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rules: Rules) -> bool:
     """Return whether s, which is not in O, belongs in C (line 8, reading children)."""
-    # The paper puts every such subscriber in C (the last case). The other readings add a condition.
+    # The paper (`case _`) puts in C everything that is not in O. The other cases are stricter.
     match rules.readings.children:
         case "neither-old-nor-new":
             return z != b_n

@@ -1,11 +1,13 @@
 """TR19 Algorithm 6: mobile brokers with timestamps (lines 13–47);
 WN23 Algorithm 4 (lines 73–115).
 
-TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. A BMIG message says that a
-broker has moved. It lists the subscribers in that broker's subtree (the children, C_j) and the
-others (O_j), each with a sequence number t and a hop count. The receiver asks for newer filters
-(BQUERY), corrects the sender (BSUB), or routes a child through the sender. Where the text is
-unclear, an option in `rules.readings` (a reading) picks the meaning.
+TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. A broker that has moved
+sends a BMIG message. It lists the subscribers in that broker's subtree (the children, C_j) and the
+others (O_j), each with a sequence number t and a hop count.
+
+The receiver compares these numbers with its own. If it is out of date, it asks for the subscriber's
+filters (BQUERY). If the sender is, it sends them (BSUB). It may also route a child through the
+sender. Where the papers are unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -32,9 +34,10 @@ NOT_MODELLED: dict[str, str] = {
 
 
 def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.13 | WN23 l.73
-    """Handle BMIG(C_j, O_j, h): compare timestamps and reroute accepted children (lines 13–47).
+    """Handle BMIG(C_j, O_j, h) from broker b_j, after h hops: update filters and routes (lines
+    13–47).
 
-    Readings: newer-child (lines 16–19) and hop-test (lines 24, 28).
+    The option newer-child affects lines 16–19, and hop-test lines 24 and 28.
     """
     C_j, O_j, h = m.children, m.others, m.h
     C_i: list[Stamped] = []  # l.14 | WN23 l.74
@@ -60,7 +63,7 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
             sends += send_subscriptions(i, s, b_j, rules)  # l.35 | WN23 l.94
     if h == 0:  # l.36 | WN23 l.97
         named = {s for s, _, _ in C_j} | {s for s, _, _ in O_j}
-        # Line 37 is this loop with its condition: `named` is the union of both lists.
+        # Line 37 is this loop with its condition. `named` has the subscribers in C_j or O_j.
         for s in i.known():
             if s not in named:  # l.37 | WN23 l.98
                 sends += send_subscriptions(i, s, b_j, rules)  # l.38 | WN23 l.99
@@ -76,7 +79,10 @@ def on_bmig(i: Broker, b_j: BrokerId, m: Bmig, rules: Rules) -> Reaction:  # l.1
 
 
 def is_closer(i: Broker, s: SubscriberId, h: int, h_j: int, rules: Rules) -> bool:
-    """Return whether BMIG's sender seems closer to s, given equal t (lines 24 and 28)."""
+    """Return whether BMIG's sender seems closer to s than broker i is.
+
+    This breaks the tie if both have the same sequence number for s (lines 24 and 28).
+    """
     match rules.readings.hop_test:
         case "listed":
             # The papers' prose (TR19 §6, WN23 §5) compares h_j, the hop count listed for s, whereas

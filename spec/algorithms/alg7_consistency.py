@@ -1,10 +1,10 @@
 """TR19 Algorithm 7: messages to fix inconsistent routing tables (lines
 48–63); WN23 Algorithm 5 (lines 116–138).
 
-TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. BQUERY asks a neighbouring
-broker for the filters of a subscriber s, and BSUB carries them. T_i(s) is broker i's timestamp for
-s. It is fresher if it has a higher sequence number, or the same number and fewer hops. Where the
-text is unclear, an option in `rules.readings` (a reading) picks the meaning.
+TR19 is a 2019 report on publish/subscribe, and WN23 its journal version. The message BQUERY asks a
+neighbouring broker for the filters of a subscriber s, and BSUB carries them. T_i(s) is broker i's
+timestamp for s. Of two timestamps, the fresher has the higher sequence number or, on a tie, fewer
+hops. Where the papers are unclear, an option in `rules.readings` (a reading) picks the meaning.
 """
 
 from __future__ import annotations
@@ -75,7 +75,10 @@ def send_subscriptions(  # l.59 | WN23 l.132
 
 
 def answer_stale(i: Broker, z: Interface, s: SubscriberId, t: int, rules: Rules) -> Reaction:
-    """Drop a stale MIG or BSUB. With the reading stale-mig = answer, reply with a newer BSUB."""
+    """Ignore a message with an old timestamp for s, or correct its sender z with a BSUB.
+
+    Only the option stale-mig = answer sends the correction.
+    """
     # The paper never answers, which leaves the sender with its outdated route.
     if rules.readings.stale_mig == "answer" and t < i.stamp(s).t:
         # Only a neighbouring broker can take a BSUB, and z may be a client.

@@ -1,9 +1,9 @@
 """Client behaviour, which the papers describe only in prose (TR19 §3.2 and §5).
 
-TR19 is a 2019 report on publish/subscribe. Subscribers and publishers attach to one broker at a
-time. A subscriber sends SUB and UNS to change its filters, and MIG when it attaches again. All the
-papers agree on this. If the protocol has timestamps, each message has the subscriber's next
-sequence number t and hop count 0.
+TR19 is a 2019 report on publish/subscribe. In all the papers, a client attaches to one broker at a
+time. A subscriber sends SUB to add a filter, UNS to drop one, and MIG (migrate) when it attaches
+again. If the protocol has timestamps, each message has the subscriber's next sequence number t and
+hop count 0.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class ClientReaction(NamedTuple):
 def attach(s: Subscriber, b: BrokerId, rules: Rules, anew: bool = False) -> ClientReaction:
     """Attach to broker b: send SUB for each filter the first time, and MIG afterwards.
 
-    With `anew`, the subscriber declines the events it missed, so they are no longer owed to it.
+    With `anew`, the subscriber declines the events that it missed, so they need not be delivered.
     """
     previous, s = s.broker, replace(s, broker=b, attached=True)
     if previous is None:
@@ -51,9 +51,9 @@ def detach(s: Subscriber) -> Subscriber:
 def on_filters(s: Subscriber, m: Filters, rules: Rules) -> ClientReaction:
     """Correct the broker's list of filters: send SUB for missing ones, and UNS for obsolete ones.
 
-    With `rules.repeats_uns` (our repaired protocol), a subscriber sends UNS for a former filter if
-    both its own list and the broker's are empty. There, only SUB and UNS create routes, and without
-    a route an event that is still queued for the subscriber could not reach it.
+    In our repaired protocol (`rules.repeats_uns`), only SUB and UNS create a route to the
+    subscriber, and events still queued for it need a route. So if neither side has any filter, the
+    subscriber repeats the UNS of a former filter.
     """
     wanted, known = set(s.wants), set(m.filters)
     if rules.repeats_uns and not wanted and not known:
@@ -68,7 +68,9 @@ def subscribe(s: Subscriber, f: FilterId, rules: Rules) -> ClientReaction:
 
 
 def unsubscribe(s: Subscriber, f: FilterId, rules: Rules) -> ClientReaction:
-    """Remove filter f, and send UNS if attached. Events that only f matches are no longer owed."""
+    """Remove filter f, and send UNS if attached. Events that only f matches need no longer
+    arrive.
+    """
     s = replace(s, wants=tuple(g for g in s.wants if g != f))
     s = replace(s, owed=tuple(e for e in s.owed if any(rules.matches(g, e) for g in s.wants)))
     return subscriptions(s, (), (f,), rules) if s.attached else ClientReaction(s)

@@ -1,10 +1,10 @@
-"""Handling of an undelivered PUB or REP.
+"""Decide what a broker does with an event that it has sent, but that was not delivered.
 
-PUB and REP messages carry an event, and return to the sending broker if their link fails. The 2019
-report (TR19 §5) says only: "if an error occurs, the broker will store the message as undelivered".
-Two options fill in the details: `readings.return_to` selects the subscribers for whom the event is
-kept, and `readings.on_return` chooses between queueing and rerouting. The protocols of 2016 have no
-queues and lose the event.
+The messages PUB (publish) and REP (replay) carry an event, and return to the sending broker if
+their link fails. The 2019 report (TR19 §5) says only: "if an error occurs, the broker will store
+the message as undelivered". Two options fill in the details: `readings.return_to` selects the
+subscribers for whom the event is kept, and `readings.on_return` chooses between queueing and
+rerouting. The protocols of 2016 have no queues and lose the event.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def concerned(i: Broker, y: Interface, m: Pub | Rep, rules: Rules) -> tuple[Subs
     """Return the sorted, distinct subscribers that an undelivered message was meant for."""
     if isinstance(m, Rep):
         return (m.subscriber,)
-    # The routes through y may have changed since the PUB was sent.
+    # Use the recipients recorded in the PUB, since routes may have changed since it was sent.
     if rules.readings.return_to == "original":
         return m.sent_for
     return tuple(sorted({s for f, hop, s in i.routing if hop == y and rules.matches(f, m.event)}))

@@ -1,9 +1,9 @@
 """Single matching (PF12 §4.2), selected by the reading matching = first-broker.
 
-PF12 is a 2012 paper on publish/subscribe, and a reading is an option for interpreting it. With this
-option, only the publisher's broker tests an event against the filters. Every PUB message lists all
-matching subscribers, and the other brokers route by that list. The result differs from matching at
-every broker only while a change of subscription is in flight.
+PF12 is a 2012 paper on publish/subscribe, and a reading is an option for interpreting the papers.
+With this option, only the publisher's broker tests an event against the filters. It lists the
+matching subscribers in the PUB message, and the other brokers route by that list. The result
+differs from matching at every broker only while a change of subscription is in flight.
 """
 
 from __future__ import annotations

@@ -30,10 +30,10 @@ def await_mig(i: Broker, s: SubscriberId) -> Broker:
 
 
 def requeue_newer(i: Broker, z: Interface, m: Mig, rules: Rules) -> Broker:
-    """If i is the subscriber's previous broker, queue again the events sent after `m.since`.
+    """Queue again the events that the subscriber missed: those sent after timestamp `m.since`.
 
-    The MIG handler then replays them. With the option mig-stop = routing-table, the broker where
-    the old route ends also counts as previous.
+    The MIG handler then replays them. Only the subscriber's previous broker does this or, with the
+    option mig-stop = routing-table, also the broker where the old route ends.
     """
     s = m.subscriber
     history = i.history(s)
@@ -47,7 +47,7 @@ def requeue_newer(i: Broker, z: Interface, m: Mig, rules: Rules) -> Broker:
 
 
 def stamp_deliveries(reaction: Reaction) -> Reaction:
-    """Stamp and store each event that a handler sends to a local subscriber."""
+    """Give each event sent to a local subscriber a timestamp, and store it for replay."""
     i, sends = reaction.broker, []
     for to, m in reaction.sends:
         s = SubscriberId(to)

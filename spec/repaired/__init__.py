@@ -1,8 +1,8 @@
 """Our repair of the papers' publish/subscribe protocol, named mft-pubsub-r and cited as MFTR.
 
-When a subscriber moves, the next hops along the path to its old broker are reversed, as in the
-arrow protocol. So for each subscriber and link, exactly one end routes over the link, or one
-reversal is in flight.
+When a subscriber moves, messages reverse the next hops along the path to its old broker, as in the
+arrow protocol. This keeps an invariant for each subscriber and link: either exactly one end routes
+to the subscriber over the link, or one reversal message is in flight on it.
 
     mftr_alg1_turns    next hops and their reversal
     mftr_alg2_events   events that list their recipients

@@ -4,10 +4,12 @@ Take a link, and a subscriber s whose filters both ends know. Exactly one end mu
 the link, or else exactly one reversal must be in flight. This is the arrow invariant (Raymond;
 Demmer and Herlihy).
 
-A reversal is a message that makes its sender the next hop for s. It is a TURN, a BMIG with s among
-its children, or a claim: a filter update that also says "s is reached through me". Only claims by
-the joiner, the end that opened the link, count. A joiner that knows s ignores the other end's
-claims, because its own claim or BMIG was sent earlier.
+A reversal is a message that makes its sender the next hop for s. There are three kinds: a TURN, a
+handshake (BMIG) that lists s as reachable, and a claim. A claim is a filter update that also says
+"s is reached through me".
+
+Only claims by the joiner, the end that opened the link, count. A joiner that knows s ignores the
+other end's claims, because its own claim or BMIG was sent earlier.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from roamcheck.spec.messages import (
 
 from .state import JOINER, ArrowBroker
 
-# The messages that can turn a next hop, as violations name them.
+# The messages that can reverse a next hop, each with its name in a violation's text.
 REVERSALS: dict[type, str] = {
     Turn: "a TURN",
     BmigOnce: "a BMIG",
@@ -83,7 +85,7 @@ def reversal(m: Message, s: SubscriberId, from_joiner: bool) -> str | None:
 
 
 def reversed_subscribers(m: Message, from_joiner: bool) -> Sequence[SubscriberId]:
-    """Return the subscribers whose next hop message m turns towards its sender."""
+    """Return the subscribers for which message m makes its sender the next hop."""
     if isinstance(m, Turn):
         return [s for s, _ in m.turned]
     if isinstance(m, BmigOnce):

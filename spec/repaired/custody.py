@@ -1,10 +1,10 @@
 """An optional layer of our repaired protocol that keeps events safe from broker crashes.
 
-A broker keeps a custody record (event, subscriber, from, to) of each event that it sends or queues.
-The subscriber acknowledges the event with GOT, and a DONE message then travels back hop by hop to
-release the records. If the link to `to` goes down first, the event is routed again, and subscribers
-discard duplicates. An event held only by the publisher's broker is still lost when that broker
-crashes.
+A broker keeps a custody record of each event that it sends or queues: the event, its subscriber,
+the previous hop and the next hop. The subscriber acknowledges the event with a GOT message. A DONE
+message then travels back hop by hop, and deletes the records. If the link to the next hop goes down
+first, the event is routed again, and subscribers discard duplicates. An event held only by the
+publisher's broker is still lost when that broker crashes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def is_enabled(rules: Rules) -> bool:
 def hold(i: ArrowBroker, e: EventId, s: SubscriberId, z: Interface, y: Interface) -> ArrowBroker:
     """Make broker i keep event e until subscriber s acknowledges it.
 
-    The event came from z and goes to y, or is queued if y is LOST.
+    z is the event's previous hop. y is its next hop, or LOST if the event is queued.
     """
     return replace(i, custody=tuple(sorted({*i.custody, Kept(e, s, z, y)})))
 

@@ -4,8 +4,9 @@ Each message travels in a numbered frame, and is kept until it is acknowledged. 
 whenever a link comes up, also on client links. When a link goes down, the sender gets its
 unacknowledged messages back, even if they did arrive. So subscribers discard duplicates.
 
-In the checker, the retransmission timer fires only when nothing is in flight on its link. A frame
-or its acknowledgement must then have been lost, which `Line.due` records.
+In the checker, the retransmission timer normally fires only when nothing is in flight on its link.
+If a frame is still unacknowledged then, it or its acknowledgement was lost. `Line.due` records such
+a loss.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ def apply_ack(line: Line, ack: Ack) -> Line:
 @copied_often
 @dataclass(frozen=True, slots=True)
 class LayeredSubscriber(Subscriber):
-    """A subscriber with go-back-N state. It detects duplicates by the received events in `has`."""
+    """A subscriber with go-back-N state. `has` lists its received events, to detect duplicates."""
 
     line: Line = FRESH
     has: EventRecord[EventId] = ()  # in order of arrival

@@ -2,10 +2,12 @@
 it, or a TURN is in flight.
 
 MFTR is our repaired publish/subscribe protocol. When subscriber s moves, TURN messages reverse the
-next hops on the path to its old broker. P(s) is the next hop for s, T(s) the version of its
-filters, and Q(s) its queued events. A(s) is the sequence number with which s attached to this
-broker, its home. C_i holds the attached subscribers, and N the neighbours after the handshake. The
-joiner of a link opened it, and the host accepted it.
+next hops on the path to its old broker.
+
+P(s) is the next hop for s, T(s) the version of its filters, and Q(s) its queued events. The home of
+s is the broker that it is attached to, and A(s) the sequence number with which it attached. C_i
+holds the attached subscribers, and N the neighbours that have completed a handshake. The joiner of
+a link opened it, and the host accepted it.
 
      1  turn(s, z, t):  -- s is reached through z from now on; it attached with message t
      2    if P(s) = z: flush(s); return
@@ -30,9 +32,10 @@ joiner of a link opened it, and the host accepted it.
 
 In the code, P, T and A are `direction`, `number` and `arrival`. A PUB to a client lists no targets.
 
-A broker may detect late that s has left, so s can have two home brokers. Without t, each would
-bounce the other's TURN (line 3) until the old one detects the disconnect. With t, the old home
-learns that the other attachment is more recent. A broker that does not know t sends 1.
+A broker may detect late that s has left, so two brokers can both think that they are its home.
+Without t, each would refuse the other's TURN (line 3) until the old home detects the disconnect.
+With t, the old home sees that the other attachment is more recent, and gives way. A broker that
+does not know t sends 1.
 """
 
 from __future__ import annotations

@@ -93,10 +93,10 @@ def on_return(i: ArrowBroker, y: Interface, m: Message, rules: Rules) -> Reactio
 def resend_from_custody(
     i: ArrowBroker, e: EventId, S: Iterable[SubscriberId], y: Interface
 ) -> Reaction:
-    """Route e again for the subscribers in S that have not acknowledged it (lines 31–32).
+    """Route event e again after the link to y has failed (lines 31–32).
 
-    The link to y has failed. The broker's record of e gets the new next hop, but still says where e
-    came from.
+    Subscribers in S that have acknowledged e are skipped. The broker's record of e gets the new
+    next hop, and keeps its previous hop.
     """
     sends = []
     for s in S:

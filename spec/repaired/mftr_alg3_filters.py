@@ -74,9 +74,7 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def on_mig(i: ArrowBroker, s: SubscriberId, m: Mig, rules: Rules) -> Reaction:  # l.33
-    """Handle the arrival of subscriber s: send it the known filters, and route to it (lines
-    33–35).
-    """
+    """Handle the arrival of s: send it its stored filters, and route to it (lines 33–35)."""
     sends = [Send(s, Filters(i.filters(s)))]  # l.34
     i, turns = turn(i, s, s, m.t)  # l.35
     return Reaction(i, (*sends, *turns))
@@ -85,7 +83,7 @@ def on_mig(i: ArrowBroker, s: SubscriberId, m: Mig, rules: Rules) -> Reaction:  
 def on_change_of_subscriber(  # l.36
     i: ArrowBroker, s: SubscriberId, m: Sub | Uns, rules: Rules
 ) -> Reaction:
-    """Handle SUB or UNS from s: apply it and flood it with its base version (lines 36–41)."""
+    """Apply a SUB or UNS from s, and flood it with the version that it changes (lines 36–41)."""
     i, turns = turn(i, s, s, m.t)  # l.37
     base = i.number(s)  # l.38
     since: SubSince | UnsSince = (SubSince if isinstance(m, Sub) else UnsSince)(

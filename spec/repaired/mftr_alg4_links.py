@@ -48,7 +48,7 @@ NOT_MODELLED: dict[str, str] = {}
 
 
 def migrate(i: ArrowBroker, b_o: BrokerId | None, b_n: BrokerId, rules: Rules) -> Reaction:  # l.72
-    """Join b_n: send BMIG, and route the subscribers with a lost next hop to it (lines 72–82)."""
+    """Send BMIG to the new parent b_n, and replace each lost next hop with b_n (lines 72–82)."""
     C, O, sends = list[Numbered](), list[Numbered](), list[Send]()
     for s in i.numbered():  # l.73
         y = i.direction(s)

@@ -55,7 +55,8 @@ class ArrowBroker(Broker):
 
     # P_i: the next hop (a neighbour, s or LOST) of each known subscriber s
     directions: tuple[tuple[SubscriberId, Interface], ...] = ()
-    # A_i: the sequence number with which each directly routed subscriber attached, unless it is 1
+    # A_i: for each subscriber that is its own next hop, the sequence number with which it attached.
+    # The default, 1, is not stored.
     came: tuple[tuple[SubscriberId, SequenceNumber], ...] = field(
         default=(), metadata={"omit_if_empty": True}
     )
@@ -74,9 +75,7 @@ class ArrowBroker(Broker):
         publishers: tuple[PublisherId, ...],
         parent: BrokerId | None,
     ) -> Self:
-        """Return a broker without routes, as the joiner of its link to `parent` and host of the
-        rest.
-        """
+        """Return a broker without routes, which is joiner towards `parent` and host otherwise."""
         roles = tuple((n, JOINER if n == parent else HOST) for n in neighbours)
         return cls(me, neighbours, subscribers, publishers, greeted=roles)
 
@@ -98,9 +97,9 @@ class ArrowBroker(Broker):
         return hops[k][1] if k < len(hops) and hops[k][0] == s else None
 
     def with_direction(self, s: SubscriberId, z: Interface, t: int = 1) -> Self:
-        """Make z the next hop for subscriber s. If z is s, it attached with sequence number t.
+        """Make z the next hop for subscriber s.
 
-        `came` stores that number, except for the default of 1.
+        If z is s itself, also record in `came` that s attached with sequence number t.
         """
         return replace(
             self,

@@ -1,9 +1,8 @@
 """Remove single mechanisms from the repaired protocol `mft-pubsub-r` by editing its source text.
 
 This implements the deprecated options `--reading NAME=taken-out`, where NAME is a key of `EDITS`.
-Most removals equal one mutant (a deliberate bug) in `mutants.toml`, but some change several lines.
-An edit never adds or removes a line. So line numbers stay valid for coverage, and the edits for
-different mechanisms can be combined.
+Most removals make the same edit as one deliberate bug in `mutants.toml`, but some change several
+lines.
 """
 
 from __future__ import annotations

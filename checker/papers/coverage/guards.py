@@ -5,8 +5,8 @@ a line whose comment cites the pseudocode. Conditions that test only the reading
 interpreting the papers) do not count, nor does the condition inside `broadcast`. If a handler's
 precondition is written as `if not X: return`, then X is recorded, as in the paper.
 
-A search engine that caches handler calls counts each distinct evaluation only once. Whether a guard
-was ever true or false is exact with every engine.
+If the search caches handler calls, a repeated call is not counted again. So the counts depend on
+the search engine, but whether a guard was ever true or false does not.
 """
 
 from __future__ import annotations
@@ -132,7 +132,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
         self.where_clause_line: int | None = None  # in the current function
 
     def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        """Record the line of the handler's precondition, and its locals that depend on readings.
+        """Find the handler's precondition, and its local variables that depend on the readings.
 
         The papers call a precondition a where-clause.
         """
@@ -177,8 +177,9 @@ class _GuardInstrumenter(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def wrap_guard(self, test: ast.expr) -> ast.expr:
-        """Wrap the condition in a call that counts its outcomes, unless it cites no pseudocode line
-        or tests only configuration.
+        """Wrap the condition in a call that counts how often it is true and false.
+
+        A condition is left alone if it cites no pseudocode line, or tests only the configuration.
         """
         names = {node.id for node in ast.walk(test) if isinstance(node, ast.Name)}
         # `rules` is the handlers' configuration argument; `readings` are locals derived from it.

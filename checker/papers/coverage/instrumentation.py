@@ -200,8 +200,9 @@ def transcribed_ranges(module: str) -> tuple[LineRange, ...]:
 
 @cache
 def tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
-    """Map each source line with a tag comment, such as `l.16`, to the pseudocode lines that it
-    implements, those of the original paper first.
+    """Map each source line with a tag, such as `l.16`, to the pseudocode lines that it implements.
+
+    The original paper's lines come before those of the journal version.
     """
     by_line: dict[int, tuple[LineRange, ...]] = {}
     for line, text in enumerate(source(module).splitlines(), 1):

@@ -119,9 +119,7 @@ def cited_lines(source_lines: Iterable[SourceLine], margin: str) -> tuple[Lines,
 
 
 def select_numbering(printed: tuple[LineRange, ...], margin: str) -> tuple[LineRange, ...]:
-    """Return the pseudocode line ranges of the paper named by `margin`, or else those of the
-    original paper (WN23 is the later journal version).
-    """
+    """Return the line ranges from the paper named by `margin`, or else from the original paper."""
     wanted = tuple(span for span in printed if span.paper == margin)
     return wanted or tuple(span for span in printed if span.paper != "WN23")
 
@@ -148,7 +146,8 @@ def variant_lines(step: Step, state: State) -> str:
         return trace
 
     _rerun(step, state, trace)
-    # Classify the files only after the step. That may read the disk, which a step must not do.
+    # Find the user's files only after the step, since that may read the disk, which a step must
+    # not.
     paths = {file: Path(cell_or_path(file)) for file in numbers}
     return "; ".join(
         f"{path.name}:{format_ranges(tuple(sorted(numbers[file])))}"
@@ -200,8 +199,9 @@ def _make_tracer(visited: dict[SourceLine, None]) -> Any:
 
 @cache
 def executable_tags(module: str) -> Mapping[int, tuple[LineRange, ...]]:
-    """Map source lines to the pseudocode lines that they cite. An `else:` is never traced, so its
-    citation is also given to its first statement.
+    """Map source lines to the pseudocode lines that they cite.
+
+    The tracer never reports an `else:` line, so its first statement gets its citation too.
     """
     if module not in ALGORITHMS:
         return {}
@@ -220,6 +220,7 @@ def _else_lines(tree: ast.AST, texts: list[str]) -> Iterator[tuple[int, int]]:
             first = node.orelse[0].lineno
             above = range(first - 1, node.lineno, -1)
             line = next((n for n in above if texts[n - 1].strip().startswith("else:")), None)
-            # An `elif` has no `else:`, so the line found may belong to an `if` nested in the body.
+            # Ignore an `else:` that belongs to a nested `if`. One can be found if this branch is an
+            # `elif`.
             if line is not None and line > (node.body[-1].end_lineno or 0):
                 yield line, first

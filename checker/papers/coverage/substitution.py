@@ -37,8 +37,8 @@ def copy_function(
     function: FunctionType, namespace: dict[str, Any], closure: tuple[CellType, ...] | None
 ) -> FunctionType:
     """Return a copy of the function that has `namespace` as its globals."""
-    # Copy the code object too, because the checks for side effects in handlers identify code by its
-    # address.
+    # Copy the code object too. The checks for side effects identify code by its address, and must
+    # tell the copy from the original.
     copy = FunctionType(function.__code__.replace(), namespace, function.__name__, None, closure)
     copy.__defaults__ = function.__defaults__
     copy.__kwdefaults__ = function.__kwdefaults__

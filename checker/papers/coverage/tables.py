@@ -1,9 +1,9 @@
 """Share cached handler results between searches, and still measure each search's line coverage.
 
-A cache hit runs no code, so a search would seem to miss the lines that an earlier search ran.
-`CoveringTables` therefore keeps a second copy of each result, with the lines that produced it.
-`hide_results` empties the ordinary cache before the next search. On a miss, the second copy
-supplies the result and marks its lines as covered, without running the handler again.
+A cache hit runs no code, so the lines behind a cached result would not count as covered by a later
+search. `CoveringTables` therefore keeps a second copy of each result, with the lines that produced
+it. `hide_results` empties the ordinary cache between searches. When the next search misses that
+cache, it takes the second copy and marks its lines as covered, without running the handler.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class CoveringTables(MemoTables):
 
         If the slot holds a node, appending runs that node's handlers.
         """
-        # The id is safe as a key, because `append_results` keeps `messages` alive.
+        # `append_results` keeps `messages` alive, so its id cannot be reused.
         key = slot, id(messages), value_id
         if (known := self.known_appends.get(key)) is None:
             known = self.coverage.measure(super().append, slot, messages, value_id)

@@ -1,6 +1,7 @@
 """Model-check many generated scenarios, optionally in parallel, and group their violations.
 
-Violations have the same *cause* if the same condition fails and the same pseudocode lines run.
+Violations are grouped by *cause*: the condition that fails, and the lines of the papers' pseudocode
+that ran.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ from roamcheck.spec.properties import is_required
 
 CHUNK_SIZE = 32  # scenarios per job sent to a worker
 
-# The number of steps per scenario that are run again on ordinary objects, as a cross-check. A few
-# suffice, since thousands of small scenarios share one protocol.
+# The number of steps per scenario that are run again on plain Python objects, to cross-check the
+# search. A few suffice, since thousands of small scenarios share one protocol.
 AUDIT_STEPS = 20
 
 

@@ -89,8 +89,9 @@ _RULES: list[tuple[re.Pattern[str], PhraseBuilder]] = []
 
 
 def _rule(pattern: str) -> Callable[[PhraseBuilder], PhraseBuilder]:
-    """Register a constraint builder for the phrase `pattern`, in which KIND matches a kind of
-    move.
+    """Return a decorator that registers a constraint builder for the phrase `pattern`.
+
+    KIND in the pattern matches a kind of move.
     """
 
     def register(build: PhraseBuilder) -> PhraseBuilder:
@@ -164,10 +165,9 @@ def _bind_match(build: PhraseBuilder, match: re.Match[str]) -> Constraint:
 
 
 def units_of_kind(problem: ScenarioEncoding, kind: str) -> Units:
-    """Return (index, formula) for each move or publication that may have this kind.
+    """Return (index, formula) for each move or publication that may be of this kind.
 
-    The formula is true if it does. Publications are numbered after the moves. An action is a tuple
-    (kind, subject, target).
+    The formula is true if it is. Publications are numbered after the moves.
     """
     if kind == "publication":
         return [(problem.size.moves + e, z3.BoolVal(True)) for e in range(problem.size.events)]
@@ -281,8 +281,9 @@ def _client_placements(problem: ScenarioEncoding, role: str) -> list[list[tuple[
 
 @_rule("the moving broker (?P<how>has a child|has no child|is a leaf|is next to the leader)")
 def _moving_broker(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    """Return the formula: a broker that migrates or merges starts at the tree position that the
-    phrase describes, such as "has a child".
+    """Return the formula for a phrase about a moving broker, such as "has a child".
+
+    It holds if some broker that migrates or merges starts at such a position in the tree.
     """
 
     def predicate(b: int) -> bool:
@@ -330,9 +331,7 @@ def _client_in_moving_branch(problem: ScenarioEncoding, match: re.Match[str]) ->
     "(?:the |a )?(?P<who>publisher|subscriber) at (?P<where>the leader|a leaf|the moving broker)"
 )
 def _client_position(problem: ScenarioEncoding, match: re.Match[str]) -> z3.BoolRef:
-    """Return the formula: a client starts at the moving broker, a leader or a leaf, as the phrase
-    says.
-    """
+    """Return the formula for a phrase that puts a client at a moving broker, leader or leaf."""
 
     def has_position(home: int) -> z3.BoolRef:
         if match["where"] == "the moving broker":

@@ -4,9 +4,9 @@ The possible scenarios are the ones that `generator` enumerates, but no solver i
 moves are drawn as one execution: each is chosen among the moves that are enabled at that point. So
 all moves can fire, even if the scenario keeps only part of their order.
 
-Every subscriber is first given a broker and filters. If a later move lets it join, or subscribe to
-one of those filters, its initial state is corrected to lack the broker or the filter. So no draw is
-wasted on a subscriber that never takes part.
+Every subscriber is first given a broker and filters. A later move may be its first attachment, or
+subscribe to one of those filters. That broker or filter is then removed from its initial state, so
+that the move is possible. This way, no draw is wasted on a subscriber that never takes part.
 
 Keep the sequence of random choices unchanged, or else a user's seed gives another scenario.
 """
@@ -114,8 +114,8 @@ def draw_filters(choose: Choose, size: ScenarioSize, overlapping: bool) -> list[
     if not overlapping:
         return [(f,) for f in draw_covering(choose, users, size.filters)]
     filters = range(size.filters)
-    # A user is a subscriber or an event. Each filter goes to one owner, and to each other user if
-    # `choose(2)` is 1. So simplifying a failing example's choices towards 0 removes overlaps.
+    # `users` counts the subscribers and events. Each filter goes to one of them, and to each of the
+    # others if `choose(2)` is 1. So shrinking the choices towards 0 removes overlaps.
     owners = [choose(users) for _ in filters]
     return [
         tuple(f for f in filters if owners[f] == user or choose(2)) or (choose(size.filters),)
@@ -214,7 +214,7 @@ def path_to_leader(parents: Sequence[int], b: int) -> list[int]:
 def draw_order(
     choose: Choose, scenario: Scenario, states: Sequence[TopologyState]
 ) -> tuple[tuple[int, int], ...]:
-    """Return a partial order of the moves and publications that the drawn execution satisfies.
+    """Return a random partial order of the moves and publications, consistent with the drawn run.
 
     `states[k]` is the state before move k. Publications are numbered after the moves.
     """

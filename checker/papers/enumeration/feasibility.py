@@ -84,8 +84,10 @@ def all_moves_fire(scenario: Scenario) -> bool:
 
 
 def _successors(scenario: Scenario, state: TopologyState) -> Iterator[TopologyState]:
-    """Yield the states after each pending reversal of a next hop ("turn"), and after each enabled
-    move whose predecessors have fired.
+    """Yield the states that are one step after `state`.
+
+    A step is an enabled move whose predecessors have fired, or the reversal of one next hop after a
+    merge.
     """
     for b in state.overlay.next_turns():
         yield replace(state, overlay=state.overlay.after_turn(b))
@@ -124,7 +126,7 @@ def _apply_move(
             assert move.link is not None
             pair = link(*map(BrokerId, move.link))
             up = move.do == "link-up"
-            # `radio` lists the pairs in range. The move must change that list.
+            # The move is disabled if the pair is already in (or out of) radio range.
             if (pair in overlay.radio) == up:
                 return None
             others = tuple([edge for edge in overlay.radio if edge != pair])

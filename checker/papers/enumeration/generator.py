@@ -2,8 +2,9 @@
 
 A scenario is built by a series of decisions, such as the broker at which a subscriber starts. Each
 decision has one Boolean per possible value, exactly one of which is true. The search backtracks
-over the decisions, and extends a partial assignment only if Z3 finds it satisfiable. This needs no
-clauses that block earlier solutions, so memory does not grow with their number.
+over the decisions, and goes on only if the solver Z3 finds that those made so far can be completed.
+Backtracking never repeats a solution, so the solver need not remember earlier ones, and memory does
+not grow with their number.
 """
 
 from __future__ import annotations
@@ -283,7 +284,7 @@ class ScenarioEncoding:
             solver.add(*self.late_start(s))
         for p in range(size.publishers):  # every publisher has an event
             solver.add(any_value(self.events, field=0, equals=p))
-        # In the canonical form, the moves are sorted.
+        # Require the moves to be sorted, so that renumbering them gives no duplicate scenario.
         for current, following in zip(self.moves, self.moves[1:], strict=False):
             solver.add(
                 *(
@@ -326,8 +327,9 @@ class ScenarioEncoding:
     def precondition(self, k: int, action: Action) -> z3.BoolRef | None:
         """Return a necessary condition for move `k` to perform `action`, or None if there is none.
 
-        If the action is disabled at first, some move that can enable it must not be ordered after
-        `k`. `x` is the action's subject and `y` its target; for a link, they are its two ends.
+        An action that is disabled at the start needs another move to enable it, and that move must
+        be able to precede `k`. `action` is (kind, subject x, target y); for a link, x and y are its
+        ends.
         """
         kind, x, y = action
 
@@ -387,7 +389,8 @@ class ScenarioEncoding:
         self.add_constraints()
         for placement in _solutions(self.solver, choices):
             candidate = self.candidate(placement)
-            # The renamings that preserve the placement, or None if the placement is not canonical.
+            # The renamings that leave the clients and events unchanged. None means that some
+            # renaming gives a smaller placement, so this one is a duplicate.
             symmetries = stabiliser(candidate, self.bounds.rooted)
             if symmetries is not None:
                 yield from self.completions(
@@ -437,8 +440,9 @@ class ScenarioEncoding:
                 yield complete
 
     def estimate_solutions(self, random: Random) -> float:
-        """Estimate the number of solutions with Knuth's estimator: the product of the branching
-        factors along one random path.
+        """Estimate the number of solutions by Knuth's method.
+
+        Follow one random path of decisions, and multiply the numbers of alternatives along it.
         """
         decisions = [
             *self.subscribers,
@@ -480,7 +484,7 @@ def enumerate_scenarios(
     bounds: EnumerationBounds,
     constraints: tuple[Callable[[ScenarioEncoding], z3.BoolRef], ...] = (),
 ) -> Iterator[Candidate]:
-    """Yield one scenario per isomorphism class that satisfies the bounds and constraints.
+    """Yield each scenario that satisfies the bounds and constraints, once up to renaming.
 
     The order is deterministic. Raises Undecided.
     """

@@ -214,7 +214,8 @@ class Heartbeats:
     misses: int = 1  # missed rounds before a broker declares itself leader
     lost: int = 0  # heartbeats that may be lost
     late: int = 0  # heartbeats that may be delayed arbitrarily
-    # Heartbeat periods to explore. 0: unbounded; None: bounded only if the states may be infinite.
+    # The number of heartbeat periods to explore. 0 means no limit. None sets a limit only if the
+    # state space may be infinite.
     periods: int | None = None
 
 
@@ -232,7 +233,7 @@ class Scenario:
     brokers: tuple[str, ...]
     leaders: tuple[str, ...]
     links: tuple[tuple[str, str], ...] = ()
-    overlay: Heartbeats | None = None  # None: migrations and merges are moves
+    overlay: Heartbeats | None = None  # None: no heartbeats; only moves change the tree
     filters: tuple[tuple[str, Filter], ...] = ()
     subscribers: tuple[ScenarioSubscriber, ...] = ()
     publishers: tuple[ScenarioPublisher, ...] = ()
@@ -247,7 +248,7 @@ class Scenario:
     is_drawn: bool = field(default=False, compare=False, repr=False)
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
-        """Print one line for Hypothesis, which would otherwise take one for each nested field."""
+        """Make Hypothesis print the scenario on one line, instead of one line per nested field."""
         printer.text(_repr_without_defaults(self))
 
     def publishing_subscribers(self) -> tuple[str, ...]:
@@ -274,14 +275,15 @@ class Scenario:
     def usable_budgets(self) -> Free:
         """Return the budgets in `free`, with the clients' budgets lowered to what can be used.
 
-        A run counts as finished only once its budgets are spent. With `unsubscribe = 2` and only
-        one filter to drop, no run would finish, so properties about what eventually happens could
-        not be decided.
+        A run counts as finished only once its budgets are spent, and properties about what
+        eventually happens need finished runs. With `unsubscribe = 2` but only one filter to drop,
+        no run would finish.
         """
         free = self.free
         published = {move.event for move in self.moves}
         unpublished = sum(event.name not in published for event in self.events)
-        # Count the pairs of a subscriber and a filter, as they are after all listed moves.
+        # Count the possible subscriptions (subscriber, filter), and those held after the listed
+        # moves.
         pairs = len(self.subscribers) * len(self.filters)
         held = sum(len({*s.filters}) for s in self.subscribers)
         held += sum(move.do == "subscribe" for move in self.moves)

@@ -39,7 +39,7 @@ def to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> 
             move_id if isinstance(move_id, str) and NAME.fullmatch(move_id) else path[1],
             *path[2:],
         )
-    # The first `depth` parts are shown as a [header], unless the value stands in its place.
+    # The path's first `depth` keys are shown as a [header], unless the value stands in its place.
     depth = HEADER_DEPTH.get(str(path[0]), 0) if path else 0
     depth = depth if len(path) > depth or (len(path) == depth and problem.actual is None) else 0
     section, keys = format_path(path[:depth]), format_path(path[depth:])
@@ -55,9 +55,10 @@ def to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> 
 
 
 def _find_line(text: str, path: KeyPath) -> int | None:
-    """Return the line of the innermost table or key of `path` that starts a line.
+    """Return the line number of `path` in the TOML text, or else of the nearest enclosing key.
 
-    tomllib reports no positions, so this is a heuristic scan of text that it has accepted.
+    Only keys and headers that start a line are found. tomllib reports no positions, so this is a
+    heuristic scan.
     """
     # The first line on which each path appears.
     lines: dict[KeyPath, int] = {}
@@ -69,7 +70,7 @@ def _find_line(text: str, path: KeyPath) -> int | None:
         opens = None if quotes else next((q for q in ('"""', "'''") if line.count(q) % 2), None)
         if quotes:
             quotes = None if line.count(quotes) % 2 else quotes
-        # A table header. With a comma, it is an element of a multi-line array instead.
+        # A line that starts with "[" is a table header, unless a comma shows it to be an array.
         elif line.startswith("[") and "," not in line.partition("]")[0]:
             header = tuple(part.strip("\"'") for part in _KEY_PART.findall(line.partition("]")[0]))
             lines.setdefault(header, number)

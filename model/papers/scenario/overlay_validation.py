@@ -17,7 +17,7 @@ from .tables import FieldError, choices_hint, format_names
 
 
 def require_broker(scenario: Scenario, name: str, path: tuple[str, ...], actual: str) -> None:
-    """Raise FieldError for the field at `path`, which reads `actual`, unless `name` is a broker."""
+    """Raise FieldError unless `name` is a broker. The error shows the value `actual` at `path`."""
     if name not in scenario.brokers:
         problem = f"{format_names([name])} is not a broker"
         raise FieldError(path, actual, problem, choices_hint("brokers", scenario.brokers, name))
@@ -131,11 +131,10 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
 
 
 def overlay_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
-    """Yield a warning for each link move that a heartbeat overlay can never enable.
+    """Yield a warning for each "link-up" or "link-down" move that can never happen.
 
-    In such an overlay, "link-up" and "link-down" bring two brokers into and out of radio range. A
-    budget of unscripted `link_changes` could enable any of them, so it leaves nothing to warn
-    about.
+    With heartbeats, these moves bring two brokers into and out of radio range. There is no warning
+    if the scenario allows unscripted `link_changes`, which could enable any such move.
     """
     if scenario.overlay is None or scenario.free.link_changes:
         return

@@ -127,7 +127,7 @@ def parse_scenario(
         position = re.search(r"\(at line (\d+), column (\d+)\)$", detail)
         hint = "see https://toml.io/en/v1.0.0"
         if position:
-            # Text that was pasted from a page has characters that look like a space, or nothing.
+            # Pasted text may have invisible characters, or ones that only look like a space.
             rest = text.split("\n")[int(position[1]) - 1][int(position[2]) - 1 :]
             if not rest[:1].isascii() and unicodedata.category(rest[0]) in ("Zs", "Cf"):
                 name = unicodedata.name(rest[0]).lower()
@@ -181,7 +181,7 @@ def _read_scenario(
 
     References between the sections are not checked here.
     """
-    # None defers the check for unknown keys, because a newer format may have more of them.
+    # Check for unknown keys only once the format is known, since a newer one may have more keys.
     top = Table((), data, None)
     if problem := newer_version_problem(top.get("format")):
         raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
@@ -310,7 +310,7 @@ def _read_move(table: Table) -> ScenarioMove:
                 f" {'not both' if client else 'but has neither'}"
             )
             raise FieldError(table.path, None, problem, "set exactly one")
-        # "client" is the first argument in MOVES; replace it by the key that the table uses.
+        # MOVES says "client"; replace that by the key used here, "subscriber" or "publisher".
         required = (client[0], *required[1:])
     # `replay` says whether a subscriber that attaches wants the events that it missed.
     optional = ("replay",) if do == "attach" and "subscriber" in required else ()

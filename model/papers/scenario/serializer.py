@@ -70,7 +70,7 @@ def as_json_output(scenario: Scenario) -> dict[str, JSON]:
 
 
 def _overlay_table(overlay: Heartbeats) -> dict[str, JSON]:
-    """Return `[overlay]` without defaulted budgets. `periods = 0` is kept: it means unbounded."""
+    """Return the `[overlay]` table without default budgets. `periods = 0` (no limit) is kept."""
     budgets = {
         "lost": overlay.lost or None,
         "late": overlay.late or None,

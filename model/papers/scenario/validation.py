@@ -20,7 +20,7 @@ from .tables import FieldError, KeyPath, choices_hint, format_names
 # Warn if a scenario's moves allow more orders and choices than this. The largest bundled peers-*
 # scenario (22 million states) stays just below.
 INTERLEAVINGS_WARNING_THRESHOLD = 1e6
-MAX_LINKS = 2_000  # every potential link takes slots in every state
+MAX_LINKS = 2_000  # every possible link makes every state larger
 
 
 def validate_scenario(
@@ -212,7 +212,7 @@ def _check_references(scenario: Scenario) -> None:
         if event.publisher not in declared["subscriber"]:
             require_declared(("events", event.name, "from"), event.publisher, "publisher")
     for number, move in enumerate(scenario.moves):
-        # A move has an optional field with the name of each kind.
+        # Check the names in each move's fields, which are named after the kinds in `declared`.
         for kind in declared:
             require_declared(("moves", number, kind), getattr(move, kind), kind)
         require_declared(("moves", number, "to"), move.to, "broker")
@@ -434,8 +434,8 @@ def _size_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
 def log10_interleavings(scenario: Scenario) -> float:
     """Estimate log10 of the number of orders and choices that the moves and budgets allow.
 
-    Orders of listed moves are counted with the hook length formula for forests, which is exact if
-    no move depends on two others. That count is multiplied by the ways to place and choose the free
+    The orders of listed moves are counted by the hook length formula, which is exact if no move
+    directly waits for two others. That count is multiplied by the ways to place and choose the free
     moves.
     """
     ordered, _ = _topological_order(scenario.moves)
@@ -466,7 +466,8 @@ def log10_interleavings(scenario: Scenario) -> float:
         (usable.join, len(scenario.late_subscribers()) * brokers),
     )
     steps = len(ordered) + sum(budget for budget, _ in free)
-    # lgamma(n + 1) is ln(n!). The formula divides steps! by the size of each set in `bit`.
+    # Divide steps! by, for each move, the number of moves in its set `bit`. lgamma(n + 1) is
+    # ln(n!).
     logarithm = math.lgamma(steps + 1) - sum(
         math.log(descendants.bit_count()) for descendants in bit.values()
     )

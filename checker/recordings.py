@@ -105,8 +105,8 @@ def config_for_trace(
         return header.base_config()
     if protocol is None:
         if header.variant is not None and is_python(target):
-            # Suggest the file in `target`. The usual error names the recorded file, which may be an
-            # older version.
+            # The user has probably given the variant as `target`, so suggest that file. The usual
+            # error names the recorded file, which may be an older version.
             advice = f"--protocol {shell_command(str(target))}, or in Python with protocol="
             raise UsageError(
                 f"{path}: is a trace of the variant {header.variant.name}; name it with {advice}"
@@ -206,7 +206,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
         raise UsageError("logs are validated in the real world; load the model with world='real'")
     path = folder / LOG_MANIFEST
     manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
-    # Only the logs of a Python network have that manifest, so these are a scenario's.
+    # Without that manifest, the logs are of a TOML scenario, not of a Python network.
     if manifest is None:
         stored = folder / formats.SCENARIO_MANIFEST
         if target is None and not stored.is_file():

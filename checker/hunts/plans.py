@@ -15,15 +15,15 @@ from roamcheck.checker.explorer.plans import DIGIT_BITS
 from roamcheck.checker.explorer.search import import_hypothesis_guide
 
 ROUND_EXAMPLES = 32  # the examples that Hypothesis draws for one round
-ROUND_SEEDS = 128 * ROUND_EXAMPLES  # seeds share examples, which cost a few runs each
+ROUND_SEEDS = 128 * ROUND_EXAMPLES  # drawing an example costs a few runs, so seeds share them
 
 
 def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[int] | None:
     """Return the `length` digits of a seed's plan, or None if the strategy has no plans.
 
-    The digits depend on no other run, so any process can take any seed. `rng` is the seed's
-    generator. A round's seeds cycle through its plans, first unchanged and then with random digits
-    mixed in. If consecutive seeds shared a plan, a plan that misses a bug would waste them all.
+    They depend only on the seed and its generator `rng`, so any process can take any seed. A
+    round's seeds cycle through its plans, so that a plan that misses a bug wastes no long series of
+    seeds. From the second cycle on, random digits are mixed in.
     """
     if strategy == "random":
         return None

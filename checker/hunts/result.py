@@ -75,7 +75,7 @@ class SeedResult(Result, Generic[F]):
         return True
 
     def finding(self, name: str) -> F | None:
-        """Return the finding from which a property has its verdict."""
+        """Return the best finding for the property `name`, which gives its verdict, or None."""
         return best_finding(self.findings, name)
 
     def outcome_json(self, paths: Mapping[str, Path] | None = None) -> dict[str, Any]:
@@ -117,9 +117,10 @@ class SeedResult(Result, Generic[F]):
         return [*(finding.facts() if finding else ()), *super().failure_facts(name)]
 
     def ending_about(self, name: str | None, word: Word) -> Ending:
-        """Return the report's closing block, with the assumptions under which the trace ran.
+        """Return the report's closing block, with the assumptions of the failing run.
 
-        The hunt's heading states other assumptions: the smallest network's, with its usual bounds.
+        These may differ from the heading's, which are for the smallest network with its usual
+        bounds.
         """
         ending = super().ending_about(name, word)
         finding = self.finding(name) if name and self[name].failed else None

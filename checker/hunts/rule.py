@@ -14,7 +14,7 @@ from roamcheck.nodes.warning_codes import CodedWarning
 
 @dataclass(frozen=True, kw_only=True)
 class HuntOutcome:
-    """What decides whether a hunt without a confirmed violation passes."""
+    """The totals that decide whether a hunt passes, if it has confirmed no violation."""
 
     runs: int
     restless_runs: int
@@ -43,8 +43,8 @@ class HuntOutcome:
         """Return why the property fails in strict mode only, or None."""
         if name in self.suspected:
             return f"{shown or name} is suspected"
-        # If no run has failed, an unchecked property has its own warning, which the user may
-        # accept. So that case is left to the warnings below.
+        # An unchecked property is an objection here only if some run has failed. Otherwise it has a
+        # warning, which is tested below and which the user may accept.
         if name in self.unknown or (name in self.never_judged and self.failed):
             return f"{shown or name} is unknown"
         if self.is_stopped_by_force:

@@ -21,8 +21,8 @@ from roamcheck.model.compiler.durations import format_microseconds
 from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-# The runs needed to warn that something never happens. If it happens in a third of all runs, this
-# many miss it with a probability below 1%.
+# The number of runs needed to warn that something never happens. Twelve runs miss an event of
+# probability 1/3 less than 1% of the time.
 ENOUGH_SUPPORT = 12
 AT_STEP_LIMIT = "reached the limit of --steps without coming to rest"
 NOTICE_KEY = ""  # marks a warning in JSON; no property has this name
@@ -255,15 +255,15 @@ class HuntTotals:
             self.size = RunSize(*map(max, size, self.size or size))
 
     def unreached_lines(self, *, has_failed: bool, inherited: int) -> tuple[Unreached, ...]:
-        """Return the lines and limits in the user's code that no run has reached, unless one
-        failed.
+        """Return the user's lines and code limits that no run has reached, or () if `has_failed`.
 
-        `inherited` counts the runs that the unchanged protocol fails too. If there are any, a line
-        may have run without being judged, and its entry says so.
+        `inherited` counts the runs that the unchanged protocol fails too. If there are any, each
+        line's entry adds that it may have run without being judged.
         """
         doubt = ", or went unjudged" if inherited else ""
         lines = (each.entry(doubt) for each in self.missed_lines)
-        # A limit with no known attribute counts as reached if a run had as many moves or events.
+        # If it is unknown which attribute a code limit bounds, the limit counts as reached once a
+        # run has that many moves or events.
         peaks = () if self.peaks is None else (self.peaks.events, self.peaks.moves)
         longest = max((*(self.size or RunSize()), *peaks))
         limits = (each for each in self.far_limits if each.attributes or each.value > longest)

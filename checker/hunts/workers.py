@@ -1,20 +1,21 @@
 """Run the random tests of a hunt in worker processes, with the same result as in one process.
 
-A *hunt* makes one run per seed, and shrinks some failing runs. Workers only compute *ahead*. The
-main process still takes the seeds in order, decides what to shrink, and confirms it. Replies that
-it never asks for are dropped, such as those after the failure that ends `--first`.
+A *hunt* makes one run per seed, and shrinks some failing runs. Workers only compute results in
+advance. The main process still takes the seeds in order, decides what to shrink, and confirms it.
+It drops the results that it never needs.
 
-In a faulty protocol, shrinking takes most of the time. To shrink several runs at once, this module
-predicts which runs the hunt will want shrunk. A wrong prediction costs only time.
+Shrinking takes most of the time if the protocol is faulty. So this module predicts which runs the
+hunt will want shrunk, and shrinks several at once. A wrong prediction costs only time.
 
-After a slow seed, thousands of runs are waiting. So the main process must not loop over those runs,
+Thousands of results may queue up behind a slow seed. So the main process must not loop over them,
 or over the workers, for each seed.
 
-If a task raises, or the *guards* against impure code give a new warning, the main process repeats
-the task. So errors and warnings have the order and tracebacks of a single process.
+The main process repeats a task that raises, or that gets a new warning from the *guards* (the
+checks for side effects). Errors and warnings thus have the order and tracebacks of a single
+process.
 
-Only the main process handles signals and the time limit. It then tells the workers to stop
-shrinking, and takes their best run so far.
+On a signal or at the time limit, the main process tells the workers to stop shrinking, and takes
+their best run so far.
 
 Workers that the user has not asked for are *optional*, and must never fail a hunt. If one cannot
 start, dies or raises, all are closed, and the main process goes on alone.
@@ -114,8 +115,8 @@ class HuntProcess(Generic[R]):
         except MemoryError:
             raise
         except Exception as error:
-            # Any task may have caused the error. So attach it to the last task: a hunt that gets
-            # that far has run the guilty one.
+            # It is unknown which task caused the error, so blame the last. A hunt that reaches that
+            # task has also run the real cause.
             refusal = str(error) if isinstance(error, ModelError) else None
             replies = [*[TaskReply()] * (len(batch) - 1), TaskReply(refusal=refusal)]
         else:
@@ -147,9 +148,7 @@ class HuntWorkers(Generic[R]):
         leading: Counter[tuple[str, str]],
         are_optional: bool,
     ) -> None:
-        """Set up the pool. `leading` counts by kind the failing runs that the hunt has had so
-        far.
-        """
+        """Set up the pool. `leading` counts the hunt's failing runs so far, by kind of failure."""
         if not CAN_FORK:
             raise UsageError("--workers needs os.fork, which Windows lacks; omit it, or use WSL")
         if count > MAX_WORKERS:

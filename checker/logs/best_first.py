@@ -2,12 +2,12 @@
 
 A state of the search is a position in each log together with a state of the model. Message losses,
 faults and clock ticks leave no log line, so they may have happened anywhere. The search is
-best-first: it continues from the state that has matched the most lines with the fewest faults. On
-valid logs it therefore rarely backtracks.
+best-first: it continues from the state that has matched the most lines with the fewest faults. So
+it rarely backtracks on valid logs.
 
-There are up to two passes. The *greedy* pass assumes that the order of different nodes' local steps
-does not matter. Timers, faults and limits on their number can make that false. So if the greedy
-pass fails, an *exact* pass drops the assumption.
+A first, *greedy* pass assumes that the order of different nodes' local steps does not matter. That
+can be false with timers, faults or a limit on faults. So if it fails, an *exact* pass drops the
+assumption.
 """
 
 from __future__ import annotations
@@ -40,8 +40,8 @@ GRACE_SECONDS = 2  # each newly matched line leaves the search at least this muc
 MAX_FINISHING_STATES = 3_000  # once all lines match but steps are still pending
 # The most clock ticks simulated to find which steps are due next. An hour may take millions.
 MAX_AWAITED_TICKS = 200
-# In the search order, this many unlogged handler calls cancel one matched line. Otherwise the
-# search could follow such calls forever.
+# When ranking states, this many unlogged handler calls count as one matched line fewer. Otherwise
+# the search could follow such calls forever.
 ASSUMED_STEPS_PER_LINE = 4
 LONG_LOG_LINES = 1_000  # beyond this line, steps without alternatives share one `Visit`
 
@@ -131,10 +131,9 @@ class Frontier:
         return True
 
     def push(self, visit: Visit, stage: Stage) -> None:
-        """Queue a stage of the visit: the most lines first, then the fewest faults.
+        """Queue a stage of the visit. The most matched lines go first, then the fewest faults.
 
-        Handler calls that no log records (`visit.assumed`) count against the lines, since they
-        could go on forever.
+        Unlogged handler calls (`visit.assumed`) lower the priority, since they could go on forever.
         """
         progress = visit.cursor.matched - visit.assumed // ASSUMED_STEPS_PER_LINE
         faults = visit.faults + (stage is Stage.FAULT)
@@ -167,11 +166,11 @@ class Frontier:
         return len(self.seen) > known
 
     def expand(self, visit: Visit, stage: Stage, faults: int) -> None:
-        """Queue the successors of one stage, and the visit itself for the next stage.
+        """Queue the visit's successors in this stage, and the visit itself for the next stage.
 
         `faults` counts the faults on the path to those successors. If a *persistent set* is known,
-        only its steps are tried, and the later stages are skipped. That set has this guarantee: if
-        any execution matches, then some matching execution begins with a step of the set.
+        only its steps are tried: whenever any execution matches, one that begins with such a step
+        does too.
         """
         search = self.search
         matches = self.persistent_set(visit.cursor) if stage is Stage.LOGGED else None
@@ -204,9 +203,8 @@ class Frontier:
     def take_forced_steps(self, visit: Visit) -> None:
         """Extend the visit, in place, while the next logged step has no alternative.
 
-        This saves about a kilobyte per state, and the search never backtracks to these states. One
-        state in `max_stride` is still stored, so that a path that joins this one is soon
-        recognized.
+        The search never backtracks to the skipped states, and saves about a kilobyte on each. It
+        still stores one in `max_stride`, to notice soon if another path joins this one.
         """
         while len(visit.steps) < self.max_stride:
             matches = self.persistent_set(visit.cursor)
@@ -227,10 +225,9 @@ class Frontier:
 class LogSearch(StepSelector):
     """Finds the execution of the model that matches the nodes' logs best.
 
-    A `cursor` is a position in every log with the model's state there. A `Visit` is a node of the
-    search tree. A step is *pending* if it is fair and would change the state, so that an execution
-    cannot end before it. `has_fault_model` says that the network has crashes, disconnects,
-    partitions, tcp or time, which logs do not record.
+    A step is *pending* if it is enabled, must eventually happen, and would change the state. An
+    execution cannot end before it. `has_fault_model` says that the network has crashes,
+    disconnects, partitions, tcp or time, which logs do not record.
     """
 
     max_stalled_states = MAX_STALLED_STATES
@@ -238,7 +235,7 @@ class LogSearch(StepSelector):
     most_lines = 0  # the most lines that any path has matched
 
     def advance(self, cursor: Cursor, match: Match) -> None:
-        """Take a step. The search does not time out while it keeps matching further lines."""
+        """Take a step, and extend the deadline if needed when it matches more lines than before."""
         super().advance(cursor, match)
         if cursor.matched > self.most_lines:
             self.most_lines = cursor.matched
@@ -271,8 +268,9 @@ class LogSearch(StepSelector):
             self.layout, ScenarioLayout
         ):  # a scenario's local steps commute
             return greedy
-        # Otherwise the greedy pass decides, unless a short exact pass finds a better, complete
-        # match. That pass may overwrite `divergence`, the furthest line with unexpected effects.
+        # Without faults, keep the greedy result unless a short exact pass finds a better, complete
+        # match. Save `divergence` (the furthest line with unexpected effects), which that pass may
+        # overwrite.
         divergence = self.divergence
         exact = self.explore(Frontier(self, limit=MAX_EXACT_STATES))
         if exact.is_complete and exact.rank > greedy.rank:
@@ -305,8 +303,7 @@ class LogSearch(StepSelector):
     def rejection(self, best: Visit, gave_up: bool) -> LogMatch:
         """Return the incomplete match that ends at `best`, with the reasons why it ends.
 
-        `gave_up` says that a limit stopped the search. `divergence` is the furthest line at which a
-        node handled the model's event with other effects.
+        `gave_up` says that a limit stopped the search.
         """
         cursor = best.cursor
         divergence = self.divergence
@@ -316,11 +313,11 @@ class LogSearch(StepSelector):
         return replace(best.to_match(is_complete=False), gave_up=gave_up, mismatches=mismatches)
 
     def completion(self, first: Visit, frontier: Frontier, visits: Iterator[Visit]) -> LogMatch:
-        """Return a match of all lines after which the execution may end, if one can be found.
+        """Return a match of all lines that leaves no step pending, if one can be found.
 
-        `first` is a visit that matches all lines. `visits`, the running iterator of `frontier`,
-        supplies up to MAX_FINISHING_STATES more candidates. If none may end, return the match of
-        `first`, with its pending steps listed.
+        The visit `first` matches all lines. Up to MAX_FINISHING_STATES more are taken from
+        `visits`, the running iterator of `frontier`. If none can end the execution, return the
+        match of `first`, with its pending steps.
         """
         # Take the enabled steps that no log could record, such as those of nodes without a log.
         first = self.settle(first, frontier)
@@ -340,7 +337,7 @@ class LogSearch(StepSelector):
         return replace(match, pending=self.next_events(match.last))
 
     def settle(self, visit: Visit, frontier: Frontier) -> Visit:
-        """Return the visit after the enabled node steps that no log could record.
+        """Take the node steps that no log could record, and return the resulting visit.
 
         They are repeated until none changes the state. The new visit becomes `frontier.latest`, so
         that it is blamed if a monitor raises.
@@ -414,7 +411,7 @@ class LogSearch(StepSelector):
 
     @cached_property
     def fair_steps(self) -> list[int]:
-        """The steps that a complete execution does not leave enabled."""
+        """The steps that must happen, if enabled, before an execution is complete."""
         node_steps = [
             number
             for number, step in enumerate(self.model.steps)
@@ -447,11 +444,12 @@ class LogSearch(StepSelector):
         return self.raises(cursor) or next(self.pending_steps(tuple(cursor.state)), None) is None
 
     def may_finish(self, state: State) -> bool:
-        """Return whether to search for faults that explain why the pending steps are in no log.
+        """Return whether to search for faults that would explain why no log has the pending steps.
 
-        That search is costly, so a model with faults skips it in two cases. If a log lacks `end`,
-        the steps may simply have come later. And no fault stops a running timer, unless its node
-        can crash for good.
+        That search is costly, so a model with faults skips it in two cases:
+
+        * A log lacks `end`, so the steps may simply have come later.
+        * A timer runs on a node that cannot crash for good, so no fault could stop it.
         """
         if self.exception is not None or not self.has_fault_model:
             return True

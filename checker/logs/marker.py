@@ -24,7 +24,7 @@ VERSIONS = formats.LOG_1, formats.LOG_2, formats.LOG
 def required_format(log: str) -> str:
     """Return the oldest format that has every event and key of these lines."""
     needed = formats.LOG_1
-    # A cheap text search first, so that only lines that may need a newer one are parsed.
+    # Parse only the lines in which a cheap text search finds a word of a newer format.
     for line in filter(NEWER_WORDS.search, log.split("\n")):
         data = parse_object(line) or {}
         if "clock" in data:

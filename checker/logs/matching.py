@@ -1,8 +1,8 @@
 """Compare one step of the model with the logs of real nodes, to validate those logs.
 
 Executing the step gives the line that each participating node would log. The step matches if each
-such line is the next one in that node's log. A log without an `end` event may have been cut off. So
-beyond its last line, the node may still take part in other nodes' steps.
+such line is the next one in that node's log. A log without an `end` event may have been cut off, so
+after its last line its node may take part in any step of other nodes.
 
 A *slot* is one part of the model's state, such as a node or a channel. A *move* is a step of the
 environment, such as a link going down.
@@ -175,9 +175,8 @@ class Matcher:
     def candidate_steps(self, node: str, line: LogLine) -> Iterable[int]:
         """Return the steps that could have produced a node's log line.
 
-        `steps_by_key` is keyed by (event, node), (event, node, peer) or ("move", actor, published
-        event). A "take" without a sender is an input from a move. Moves that name no actor are
-        candidates for every line that a move may produce.
+        A "take" (delivery) without a sender comes from a move of the environment. A move that names
+        no acting node is a candidate for every line that a move may produce.
         """
         data = line.data
         find = self.steps_by_key.get
@@ -255,8 +254,8 @@ class Matcher:
             node = expected.node
             line = self.next_line(cursor, node)
             if line is None and not self.logs[node].ended:
-                # A node takes no step of its own past its log's end, except in timed mode. There
-                # its deadlines would otherwise stop time for all nodes.
+                # Past its log's end, a node takes no step of its own. A timed model is exempt,
+                # since the node's overdue events would stop time for all nodes.
                 if is_single_node_step(step) and self.key(step)[1] == node and not self.is_timed:
                     return f"the log of {node} stops before this step"
                 continue  # a truncated log allows any continuation
@@ -373,7 +372,7 @@ class Matcher:
         )
 
     def is_interleaving(self, logged: Any, channels: list[list[Any]], optional: list[Any]) -> bool:
-        """Return whether `logged` merges the channels and a part of `optional`, each in order.
+        """Return whether `logged` interleaves all of `channels` and some of `optional`, in order.
 
         A log lists the sends to one receiver together, whichever connections they took.
         """
@@ -451,8 +450,8 @@ class Matcher:
 def logged_actor(step: Step) -> str:
     """Return the name by which a log identifies who makes this move, or "" if there is none.
 
-    Logs omit the arguments of a move that calls a user's function, so the step's older description,
-    `former_key`, is used if it is set.
+    A move that calls a user's function is logged without arguments. Its `former_key` describes it
+    in that way, and so is preferred.
     """
     return actor_of(*(step.former_key or (step.action, step.arguments)))
 
@@ -473,7 +472,7 @@ def logged_exception(log: NodeLog) -> str | None:
     end = log.text.find(b"\n", position)
     try:
         data = json.loads(log.text[start : end if end >= 0 else None])
-        # In an event ("do"), the word is only part of the data. The traceback has its own line.
+        # A line with "do" is an event whose data merely mention RAISED, not a traceback.
         return None if "do" in data else str(data[RAISED])
     except (ValueError, KeyError, TypeError):
         return None

@@ -1,10 +1,10 @@
-"""Replay the clock readings in real nodes' logs to the model, so that the logs can be validated.
+"""Give the model's nodes the clock values that real nodes have logged, to validate the logs.
 
-A node that stores `time.monotonic()` may log 8123.40172, which no simulated clock would show. So
-here a node's third call of a clock returns the third reading in its log.
+A real node that stores `time.monotonic()` may log 8123.40172, which no simulated clock would show.
+So here a node's third call of a clock returns the third value (*reading*) in its log.
 
-The number of readings so far is part of the node's state. A step thus stays a function of the
-state, and the search may memoize and backtrack.
+Each node's state counts its readings so far. So a step still depends only on the state, and the
+search may memoize and backtrack.
 """
 
 from __future__ import annotations
@@ -34,8 +34,8 @@ from roamcheck.nodes.support.records import record
 from .reader import NodeLog
 
 MADE_UP = -1  # A node's count of readings becomes this once it takes a reading that its log lacks.
-# The clock's tick is fitted only to timer durations that are multiples of this many microseconds.
-# Another duration may be `deadline - now`, and could need a million ticks per second.
+# Only timer durations that are multiples of this many microseconds determine the length of a tick.
+# Others may be `deadline - now`, and could need a million ticks per second.
 ROUND_DURATION = 10_000
 
 
@@ -85,7 +85,7 @@ class Playback(ClockSource):
             if 0 <= self.taken < len(values) and values[self.taken][0] == name:
                 self.taken += 1
                 return values[self.taken - 1][1]
-            # Past the end of a log that was cut off, the node must go on, or time would stop.
+            # The log has no more readings. Make one up, since a blocked node would stop time.
             self.taken = MADE_UP
             self.logged.is_missed = not values
         return next((value for other, value in reversed(values) if other == name), 1)

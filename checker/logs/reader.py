@@ -54,7 +54,7 @@ class NodeLog:
         # Set once an incomplete last line has been skipped.
         self.is_truncated = False
         self.text = read_utf8(path)
-        # A log without an `end` event is a prefix of what the node did.
+        # The last event shows whether the log is complete (`end`) or may have been cut off.
         self.last_offset, last_event = find_last_event(self.text)
         self.ended = last_event.get("do") == "end"
         self.last_read: tuple[int, LogLine | None] = (-1, None)  # offset and result of `line`
@@ -194,7 +194,8 @@ def is_cut_off(line: bytes) -> bool:
     """Return whether a line of invalid JSON may be a half-written event, and so can be skipped."""
     text = line.decode("utf-8-sig", errors="replace").strip().rstrip("\0")
     try:
-        # This succeeds if the line begins with a whole JSON value, which skipping would lose.
+        # If the line begins with a whole JSON value, this succeeds, and the line must not be
+        # skipped.
         json.JSONDecoder().raw_decode(text)
     except (ValueError, RecursionError):
         return text[:1] in ("{", "")

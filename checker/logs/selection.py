@@ -3,9 +3,9 @@
 Trying every step everywhere would enumerate all interleavings. So steps are tried in stages: first
 those that the next log lines name, then other steps that must happen, and then faults.
 
-Often the stages can be skipped. A step that involves one node and matches its next line usually
-gains nothing by waiting for other nodes. Such steps form a *persistent set*, and only they are
-tried. A *greedy* search assumes this of nearly all local steps, and so may miss an execution.
+Often one node's next line matches steps that other nodes cannot affect. Only those steps (a
+*persistent set*) are then tried, since taking them later would match no more. A *greedy* search
+treats nearly all steps of a single node that way, and so may miss an execution.
 """
 
 from __future__ import annotations
@@ -97,8 +97,8 @@ class StepSelector(Matcher):
             return is_single_node_step(step) or is_tcp_event
         channel = tuple(value for _, value in step.arguments[:2])
         if step.action == "deliver" and channel in self.loss_steps:
-            # The line may stand for a later, equal message, with the channel's first message lost.
-            # That matters if the loss is what makes the sender retransmit.
+            # Do not deliver greedily on a lossy channel. The first message may have been lost, and
+            # the logged one may be a retransmission that the loss has caused.
             return False
         if is_single_node_step(step):
             return True
@@ -143,9 +143,9 @@ class StepSelector(Matcher):
         return [match for entry in lines for match in self.logged_matches(cursor, *entry)]
 
     def persistent_sets(self, cursor: Cursor, is_greedy: bool) -> Iterator[list[Match]]:
-        """Yield persistent sets: if any execution matches, one begins with a step of the set.
+        """Yield sets of steps such that trying only one set misses no matching execution.
 
-        With `is_greedy`, that is assumed of all `commuting_steps`, so an execution may be missed.
+        With `is_greedy`, that is merely assumed of all `commuting_steps`.
         """
         if self.is_timed:
             return  # no step commutes with a tick
@@ -180,11 +180,11 @@ class StepSelector(Matcher):
         return [*first.values()]
 
     def is_independent(self, cursor: Cursor, node: str, line: LogLine) -> bool:
-        """Return whether a local step that matches the line gains nothing by waiting.
+        """Return whether a step that matches `line`, the next of `node`, may precede other nodes'.
 
-        `line` is the next one of `node`. Waiting may matter if the node has link requests queued
-        (the slot "wish"). For a delivery ("take") it may also matter if a partition can block the
-        channel or, over tcp, if another connection could be the source.
+        The order may matter if the node has link requests queued (the slot "wish"). For a delivery
+        ("take") it may also matter if a partition can block the channel or, over tcp, if another
+        connection could be the source.
         """
 
         def value(name: SlotName) -> object:
@@ -224,7 +224,7 @@ class StepSelector(Matcher):
     def explain_mismatch(self, cursor: Cursor, node: str, line: LogLine) -> tuple[str, bool]:
         """Return why the line matches no step, and whether the line itself is wrong.
 
-        A line that is not wrong may only be waiting for another node, whose log is wrong.
+        It may instead be waiting for another node, whose log is wrong.
         """
         # "act" is an action that the node performs by itself, so no peer is to blame.
         if line.do == "act":

@@ -44,7 +44,7 @@ def find_replacements(
 
 
 def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
-    """Return whether the logs' `changes` alone prove that `prop` is violated, whatever the order.
+    """Return whether the logged state changes prove `prop` violated in every interleaving.
 
     They determine each state of a single node, and the last state of all nodes. So they can refute
     an invariant that reads one node, or an "eventually always" at the end of the run. `match` is an
@@ -122,10 +122,10 @@ class SatisfyingFrontier(Frontier):
         return None if monitor.findings else (super().key(visit), frozenset(monitor.waiting))
 
     def may_reorder(self, cursor: Cursor, match: Match) -> bool:
-        """Return whether the step changes no slot that the property reads, so its order is free.
+        """Return whether the step may go first, since it changes nothing that the property reads.
 
-        A property of quiescent states never allows that, since the order decides which states are
-        quiescent.
+        That is never so for a property of quiescent states, since the order decides which states
+        are quiescent.
         """
         # The channels that the step takes from or sends on.
         changed = {self.search.model.steps[match.step].footprint.takes, *match.context.sent}

@@ -31,7 +31,7 @@ class LogWriter:
     def open(self, path: Path) -> None:
         self.path = path
         self.file = path.open("ab", buffering=0)
-        self.version = -1  # the index in VERSIONS that the marker is known to cover
+        self.version = -1  # the marker declares at least this index in VERSIONS
 
     def write(self, line: bytes) -> None:
         """Hand a line to the operating system.
@@ -47,7 +47,7 @@ class LogWriter:
             line = line[self.file.write(line) :]
 
     def begin_run(self) -> None:
-        """Switch to the first numbered subfolder that has no log of this node."""
+        """Start a new log, in the first numbered subfolder that has no log of this node."""
         paths = (self.main_path.parent / f"{n:04}" / self.main_path.name for n in self.run_numbers)
         path = next(path for path in paths if not path.exists())
         path.parent.mkdir(exist_ok=True)

@@ -53,9 +53,9 @@ GRAPH_BYTES = 800  # the memory per state for its edges and the solver's arrays
 # this many layers. A layer holds the states that need the same number of losses.
 FIRST_TEST_WORK = 150_000
 FIRST_TEST_LAYERS = 32
-# Each entry (states, p) lets a search with more states stop once its unexplored part is less likely
-# than p. Otherwise a result of 0, which has no significant digit, would never be final. The
-# solver's own floor is 1e-280.
+# An entry {n: p} lets a search with over n states stop once the unexplored states are reached with
+# probability below p. Otherwise a result of 0 would never be final, having no significant digit.
+# The solver itself resolves nothing below 1e-280.
 NEGLIGIBLE = {0: 1e-250, 50_000: 1e-30, 500_000: 1e-12}
 SETTLED = "further losses are too unlikely to matter"
 NO_GOALS = "a goal is about some execution, not about each one"
@@ -314,7 +314,7 @@ class AnalysisRun:
 
     def count_losses(self, index: int, prop: Property) -> None:
         """Record the fewest lost messages that allow a violation, if any number does."""
-        # Cap the rates: at a rate of 1, a loss would be counted as a delivery.
+        # Cap the rates: at a rate of 1, a loss is the only outcome and would go uncounted.
         rates = [min(rate, 0.5) for rate in self.search.coins.rates[index]]
         needed = self.current_estimates().objective(prop, rates).needed_losses
         if needed is not None:
@@ -330,8 +330,8 @@ class AnalysisRun:
                 found = self.enter(index, prop)
                 for lower, upper in (found.min_bounds, found.max_bounds):
                     harmless = max(negligible, PRECISION / 10 * (lower or upper))
-                    # Bounds may be wide because of a state constraint. Searching on helps only if
-                    # the unexplored part is likely enough.
+                    # A state constraint also widens the bounds, and more states do not help then.
+                    # So go on only if the unexplored part is likely enough.
                     if upper - lower > harmless and estimates.unexplored(rates) > harmless:
                         return False
         return True
@@ -351,7 +351,7 @@ class AnalysisRun:
         if budget == 0:
             return
         self.builder.verify()  # a search that has to be repeated needs no audit
-        # The audit may lose messages that cannot be lost. So it checks only steps, not verdicts.
+        # Audit only steps, not verdicts: the audit may drop messages that cannot be lost here.
         claims = Claims(
             (), found_exception=True, skipped_orders=self.builder.review().has_skipped_orders
         )

@@ -1,15 +1,16 @@
-"""Tighten the bounds on the probabilities in a part of the state graph that is rarely left.
+"""Tighten the bounds on probabilities by bisection, in cycles of states that are rarely left.
 
-In such a strongly connected component (SCC), iterating the Bellman equations converges too slowly.
-So we guess values near the middle of the bounds, and test them by *sweeps*, which update each state
-once. If a sweep lowers no value, the guess is a lower bound, since more sweeps would raise it to
-the solution. Upper bounds are tested likewise. If the states mix quickly, all values soon move in
-the same direction, however rarely the SCC is left.
+Each state's value is its probability of reaching a goal. A *sweep* recomputes every value once from
+those of its successors. In a rarely left strongly connected component (SCC), sweeps converge too
+slowly.
 
-A value may move by only 1e-18, which a float near 0.5 would lose. But the SCC's states have nearly
-equal values, and the equations still hold if one number is subtracted from all values. So each
-guess is stored relative to the guess for an often visited state. The median would not do: most
-states need several losses, and differ by far more than a value moves.
+So we guess values near the middle of the bounds. If a sweep lowers none of them, more sweeps would
+raise them to the solution, so the guess is a lower bound. Upper bounds are tested likewise. If the
+states mix quickly, a few sweeps suffice, however rarely the SCC is left.
+
+A sweep may move a value by only 1e-18, which a float near 0.5 would lose. So values are stored as
+differences from that of an often visited state, which leaves the equations valid. Differences from
+the median would be too large, since most states are reached only after several losses.
 """
 
 from __future__ import annotations
@@ -60,9 +61,9 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
                 np.minimum(upper, np.nextafter(high + high_shift, np.inf), out=upper)
             if has_risen or has_fallen:
                 break
-            # While a guess drifts one way, rounding keeps moving a few states the other way. So
-            # late sweeps allow only that other direction. If the drift is stronger, those states
-            # soon stop moving, which confirms the guess.
+            # Rounding can keep moving a few values the wrong way, so that no guess is confirmed.
+            # Late sweeps therefore only lower `low` and only raise `high`. If the guess was right,
+            # the values soon stop moving, which confirms it.
             if 2 * sweep >= patience:
                 np.minimum(low, old_low, out=low)
                 np.maximum(high, old_high, out=high)

@@ -49,8 +49,8 @@ def rate_on(channel: Channel, loss: Loss) -> float:
 class Coins:
     """Pairs the steps that deliver a message with the steps that lose the same message.
 
-    Paired steps share a *toss*: a number for a channel and a position in it. Channels share a
-    *coin* if their rates are equal under each of the settings in `losses`.
+    Paired steps have the same *toss*, a number that identifies a channel and a position in it. A
+    *coin* numbers a group of channels whose loss rates are equal in every item of `losses`.
     """
 
     def __init__(self, model: Model, losses: Sequence[Loss]) -> None:

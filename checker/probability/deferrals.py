@@ -1,9 +1,8 @@
 """Reject models whose probabilities would be wrong because a receiver defers a message.
 
-A handler *defers* a message by returning LATER, which leaves the message in its channel. The
-analysis decides whether a message is lost only when its receiver would accept it, which is late for
-a deferred message. That is harmless unless something can tell whether the message is still waiting,
-such as a message queued behind it.
+A handler *defers* a message by returning LATER, which leaves it in its channel. A real message may
+be lost while it waits, but the analysis can lose it only once its receiver would accept it. That is
+harmless unless the waiting message has an effect, such as blocking the next one.
 """
 
 from __future__ import annotations
@@ -48,7 +47,8 @@ def effects_of_loss(
     slot = layout.slot[channel]
     if layout.policy.is_fifo and any(len(queue) > 1 for queue in values(search, slot, states)):
         yield "unblock the next message"
-    # Even without `return_lost`, a disconnect returns a waiting message, but not a lost one.
+    # A disconnect returns a waiting message to its sender, but not a lost one. So the sender can
+    # tell, even without `return_lost`.
     if layout.has_handler(sender, "returned"):
         yield f"change what {sender}.returned gets"
     if layout.has_shown_in_flight:

@@ -1,11 +1,12 @@
 """Solve a Markov chain accurately, even if it leaves some cycle only very rarely.
 
-This is Gaussian elimination in the manner of Grassmann, Taksar and Heyman, which never subtracts.
-The probability of leaving a state is the sum of its other transitions, not 1 minus its self-loop.
+Subtracting nearly equal numbers loses digits. So this is the Gaussian elimination of Grassmann,
+Taksar and Heyman, which never subtracts. It computes the probability of leaving a state as the sum
+of its other transitions, not as 1 minus its self-loop.
 
-That bounds the error. By the matrix-tree theorem, each unknown is a ratio of sums of products with
-at most one factor from each row. So a relative error e in one row changes any unknown by about 2e
-at most. The relative error of a solution is thus below 10 roundings per unit of work in `Budget`.
+By the matrix-tree theorem, each unknown is a ratio of sums of products with at most one factor from
+each row. So a relative error e in one row changes any unknown by about 2e at most. In all, the
+relative error is below 10 rounding errors per unit of work that `Budget` counts.
 """
 
 from __future__ import annotations

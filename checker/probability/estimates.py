@@ -108,7 +108,7 @@ class Estimates:
         if is_bounded and lower:
             problem = self.reach(process, objective.good | unknown, objective.broken)
             lower = self.bound(problem.least_miss, rates).lower
-        # An execution in which time must stop is neither good nor a violation. So cap the least
-        # probability at the greatest.
+        # An execution in which time stops misses the good states, yet is no violation. That can
+        # inflate the least probability, so cap it at the greatest.
         least = Interval(min(lower, greatest.lower), min(least.upper, greatest.upper))
         return PropertyProbability(least, greatest)

@@ -1,8 +1,9 @@
 """Turn the explored states of a model with message loss into a Markov decision process (MDP).
 
 In each state, a scheduler picks a *choice*, which is usually one step of the model. On a lossy
-channel, a choice pairs one outcome of a delivery with one outcome of the loss, and a coin decides
-between them. Picking both before the toss is equivalent to picking one after it.
+channel, a choice has two successors: one if the message is delivered, and one if it is lost. A
+biased coin decides between them. If either case has several outcomes, each pair of outcomes is a
+choice.
 
 The module also finds the fair *end components*: sets of states in which a fair scheduler can stay
 forever.
@@ -124,7 +125,7 @@ class LossGraph:
                 yield (ends["from"], ends["to"]), [self.search.expanded[k] for k in states]
 
     def warnings(self, properties: Iterable[Property]) -> Iterator[CodedWarning]:
-        """Yield the reasons why a complete search may say less than it seems to."""
+        """Yield warnings that the probabilities may mislead, such as a loss rate without effect."""
         tossed = self.step[self.process.edge[self.process.mdp.coin != 0]]
         yield from self.search.coins.idle_rates(distinct(tossed).tolist())
         for prop in properties:

@@ -150,12 +150,12 @@ def end_components(mdp: Mdp, allowed: Mask) -> tuple[I64, Mask]:
 
 
 def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
-    """Remove from `kept` the choices that enter a small *closed* set, which no kept choice leaves.
+    """Remove from `kept` the choices that enter a small set of states which no kept choice leaves.
 
     Such a choice is in no end component. Without this shortcut, a chain like a random walk would
-    need one search for SCCs per state. A new closed set must contain a state that has lost a
-    choice, so the searches start from these `changed` states. They stop once the failed searches
-    have cost about as much as one search for SCCs.
+    need one SCC computation per state. Any new such set contains a state that has lost a choice, so
+    the searches start from those (`changed`). They stop once their failures have cost about one SCC
+    computation.
     """
     first_entering, entering = (array.data for array in _entering(mdp))
     first, source, is_kept = mdp.first_choice.data, mdp.source.data, kept.data

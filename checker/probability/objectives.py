@@ -1,12 +1,14 @@
 """Express the probability that a property is violated as that of reaching a set of states.
 
-An *end component* is a strongly connected set of states in which a scheduler can stay forever. With
-probability 1, a fair execution either stops in a terminal state, or stays in a fair end component
-and takes all of its choices forever. So the worst scheduler steers towards the terminal states and
-components that violate the property, and the best scheduler towards those that do not. Both can be
-fair on the way, since they need only finitely many steps.
+A *scheduler* picks each step. An *end component* is a strongly connected set of states in which it
+can stay forever. With probability 1, a fair execution either stops in a terminal state, or stays in
+a fair end component and repeats all of its steps forever. That ending decides the property.
 
-The cases follow `liveness/properties.py`, with end components in place of strongly connected ones.
+So the worst scheduler steers towards the endings that violate the property, and the best towards
+the others. Steering takes finitely many steps, and so does not conflict with fairness.
+
+Each kind of property is treated as in `liveness/properties.py`, with end components for its
+strongly connected ones.
 """
 
 from __future__ import annotations

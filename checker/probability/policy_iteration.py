@@ -1,19 +1,17 @@
 """Bound the probabilities in a rarely left part of a Markov decision process, by policy iteration.
 
 In such a strongly connected component (SCC), ordinary iteration is too slow. A *policy* fixes one
-choice in each state. Its value, from `elimination.py`, bounds the optimum from one side.
+choice in each state. Its probability, from `elimination.py`, is a lower bound on the maximum. (To
+minimize, we maximize the negation.)
 
-The other side needs a proof that no policy is better. It is not enough that no choice looks better:
-a gain below the rounding error may be collected 1e18 times before the SCC is left.
-
-So each state with several choices pays a tiny *bonus* per visit. The policy is improved until every
-other choice is worse than the policy's value with bonuses, by more than the rounding error. No
-Bellman step can then improve on that value, so it bounds the optimum.
+An upper bound must show that no policy is better. Comparing rounded values is not enough: a gain
+below the rounding error may be collected 1e18 times before the SCC is left. So a tiny *bonus* is
+added for each visit to a state with several choices. The policy is improved until every other
+choice falls short of its value with bonuses by more than the rounding error. That value is an upper
+bound.
 
 The bonuses must be well above the rounding error, yet add up to less than the tolerance. So the
 numbers are decimals with as many digits as that takes, which also avoids underflow.
-
-To minimize a probability, we maximize its negation.
 """
 
 from __future__ import annotations
@@ -190,8 +188,8 @@ class _PolicyIteration:
         """
         self.budget.spend(self.choice_count)
         weights = self.weights
-        # Nothing beats the best exit. States that reach it are left alone, or the policy would
-        # linger among them for the bonuses.
+        # No value can exceed the best exit's. Do not switch states that have that value, or the
+        # policy would loop among them to collect bonuses.
         ceiling = max(self.best_exits)
         has_switched = False
         for state in states:

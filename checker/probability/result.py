@@ -230,10 +230,9 @@ class ProbabilityTable:
         return worst([result.exit_code(self.at_most or 0) for result in self.results])
 
     def likeliest(self) -> tuple[ProbabilityResult, str]:
-        """Return the result and the required property that decide the exit code.
+        """Return the result and the required property with the likeliest violation.
 
-        They have the highest probability of a violation, but one that surely exceeds `at_most` is
-        preferred.
+        A pair that surely exceeds `at_most` is preferred, since it decides the exit code.
         """
 
         def badness(pair: tuple[ProbabilityResult, str]) -> tuple[bool, float]:

@@ -1,7 +1,7 @@
-"""Explore the states of a model with random message loss, those that need fewer losses first.
+"""Explore the states of a model with random message loss, in order of the losses they need.
 
-Without a limit on losses, many models are infinite: think of a retry counter. In this order, the
-unexplored part soon becomes too unlikely to matter.
+Without a limit on losses, many models are infinite: think of a retry counter. But states that need
+many losses are unlikely, so the unexplored part soon stops mattering.
 
 The search reuses the tables and the native loop of `MemoizedSearch`. It differs in the order of its
 queue, and in continuing after a handler has raised.

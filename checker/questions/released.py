@@ -1,7 +1,7 @@
-"""Exceptions that keep the options of earlier releases working as they did.
+"""Keep accepting the options that earlier releases accepted.
 
 An option that does not fit the user's request (a `Question`) is normally refused. `LENIENCIES`
-lists where an interface (a *door*: command line, Python or pytest) still tolerates it.
+lists the exceptions for each interface (*door*): the command line, Python and pytest.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def leniencies(door: str, case: str) -> list[Leniency]:
 
 
 def passes_unrefuted(verdict: Result) -> bool:
-    """Return whether pytest passes a sampled property merely because no run has violated it."""
+    """Return whether pytest passes a property merely because no random run has violated it."""
     from .hunt_verdict import HuntVerdict
 
     if not isinstance(verdict, HuntVerdict):  # `search` has no strict mode

@@ -1,12 +1,12 @@
-"""Choose the long pauses of a random run, in which timers fire until the next move or fault.
+"""Choose the long pauses of a random test run, in which timers fire but no fault or move occurs.
 
-Some bugs need an old network. For example, a node that restarts its sequence number is ignored for
-as long as it had been up. That delay is harmless after three beacons, but misses a deadline after
-300. Timers that back off and entries that expire also need time. So some pauses last 8 to 512 timer
-periods.
+A *move* is an action of the environment, such as a link failure. Some bugs appear only after a long
+uptime. For example, a node that restarts its sequence number is ignored for as long as it had been
+up. That is harmless after three beacons, but misses a deadline after 300. Timers that back off and
+entries that expire also need time.
 
-Each period is measured by the timers that run when it begins. So in twelve periods, a timer that
-doubles grows from 0.1 s to seven minutes.
+So some pauses last 8 to 512 timer periods. A period's length comes from the timers that run when it
+begins, so periods grow with a timer that doubles: from 0.1 s to seven minutes in twelve periods.
 """
 
 from __future__ import annotations
@@ -26,14 +26,15 @@ LONGEST_PAUSE = 30 * 86_400 * MICROSECONDS  # a timer that doubles without a lim
 # A run's steps per node for long pauses: enough for 512 beacons that four neighbours hear.
 STEPS_PER_NODE = 2_500
 MOST_STEPS = 100_000  # the most steps of a run's long pauses, since a run is kept in memory
-# Most pauses end once the nodes have stopped changing. This fraction goes on, since something else
-# may still change: the phases of timers, or a message that circles.
+# This fraction of the pauses continues after the nodes have stopped changing. The phases of timers
+# may still shift, or a message may circle.
 FULL_PAUSE_SHARE = 1 / 8  # divided by the number of nodes, since that seldom finds anything
 # Recovery may take as long as the pause did, as after a reset sequence number. 2 leaves a margin.
 RECOVERY_FACTOR = 2
-# An exchange of messages is long from this many steps per node. Short random pauses cover the rest.
+# The steps per node from which a message exchange counts as long. Ordinary pauses cover shorter
+# ones.
 EXCHANGE_STEPS = 10
-MOST_REPEATED_STEPS = 1_000  # a longer run is not worth making twice
+MOST_REPEATED_STEPS = 1_000  # `long_exchange` asks for no second run above this length
 
 
 def step_allowance(nodes: int) -> int:
@@ -58,16 +59,16 @@ def is_long(rng: Random, nodes: int, moves: int) -> bool:
 
 
 def heavy_tailed(rng: Random, mean: int) -> int:
-    """Return a count that has no upper limit, but costs only about `mean` on average."""
+    """Draw a count that has no upper limit, but averages about `mean`."""
     return int(mean * (rng.paretovariate(2) - 1))
 
 
 def long_exchange(run: FastRun) -> int:
     """Return the length of the run's longest message exchange: the most steps between two moves.
 
-    Return 0 if the exchange is short, or a timer has fired. Otherwise a second run spreads its
-    moves over this length, as in probabilistic concurrency testing (PCT). Without the measurement,
-    a random pause would seldom end at, say, the last of a download's 40 blocks.
+    The caller makes a second run with its moves spread over this length, as in probabilistic
+    concurrency testing (PCT). Otherwise a move would seldom hit, say, the last of a download's 40
+    blocks. Return 0, for no second run, if the exchange is short or a timer has fired.
     """
     steps = run.steps
     if run.ending not in PASSING or run.rest_timed_out:
@@ -90,9 +91,9 @@ def any_scale(rng: Random, longest: int) -> int:
 
 
 def periods_before_moves(steps: Sequence[GraphStep]) -> Iterator[list[int]]:
-    """For each move, yield the indices in `steps` at which the busiest timer fired just before.
+    """For each move, yield the indices in `steps` of one timer's timeouts since the previous move.
 
-    Only the timeouts since the previous move count.
+    The timer is the one that fired most often in that interval.
     """
     firings = defaultdict[object, list[int]](list)
     for position, step in enumerate(steps):

@@ -138,7 +138,10 @@ INCOMPLETE = frozenset({Ending.STEP_LIMIT, Ending.CONSTRAINT, Ending.UNFAIR_CYCL
 
 
 class Shortfall:
-    """Warnings that a passing test covered little. One run can trigger each, if none refutes it."""
+    """Warnings that a passing test covered little.
+
+    Each is shown if some run supports it and no run refutes it.
+    """
 
     NO_STEP = CodedWarning(
         Code.IDLE_NETWORK,
@@ -182,13 +185,16 @@ class Exercise:
     size: RunSize
     far_limits: Sequence[Limit]  # the code limits that no run of this process has come near
     notes: tuple[str, ...] = ()
-    # By attribute, the length of a long burst at whose end it still grew.
+    # For each node attribute that was still growing when a long burst ended, the burst's length.
     still_growing: Mapping[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Timing:
-    """The times of a timed run, in microseconds. See `scheduler/timed_ending.py` for the terms."""
+    """The times of a run with simulated time, in microseconds.
+
+    `scheduler/timed_ending.py` defines `round` and `span`.
+    """
 
     calm_start: int
     end: int
@@ -197,7 +203,7 @@ class Timing:
     span: int
     periods: frozenset[int]  # of all timers
     respites: Mapping[str, int]  # by property, the longest time it held before turning false
-    unawaited: int  # the longest timer, if the run has ended too soon for it; else 0
+    unawaited: int  # the longest timer, if the run ended before it could fire; else 0
 
 
 @dataclass(frozen=True)
@@ -215,7 +221,7 @@ class FastRun(HuntRun):
     judged: frozenset[str] = frozenset()  # the properties that it could have shown to be false
     rounds: int = USUAL_ROUNDS  # the rounds of timers for which properties had to hold
     reached: frozenset[str] = frozenset()  # the properties of `sometimes` that held
-    thinned: frozenset[str] = frozenset()  # the properties that were not called after every step
+    thinned: frozenset[str] = frozenset()  # the properties that skipped some steps
     start_choices: tuple[int, ...] = ()  # as `GraphStep.choices`, for the calls of `start`
     guarded_because: str | None = None  # why its handlers ran on copies, if they did
     longest_pause: int = 0  # before a move: in microseconds on a clock, or else in rounds of timers

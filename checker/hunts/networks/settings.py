@@ -28,8 +28,8 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 GRAPH = "graph"  # the name of the function's parameter that takes the graph
-# If the hunt's smallest size is at most this, the protocol is taken to need it, as for a quorum.
-# Failures are then not shrunk below that size. A larger minimum only asks for large runs.
+# A minimum graph size up to this is taken to be a need of the protocol, such as a quorum. So
+# failures are not shrunk below it. A larger minimum only asks for large runs.
 MAX_REQUIRED_NODES = 5
 # How often to draw again after a refusal. Only about one graph in twenty is a ring, or a line.
 DRAWS_OF_SIZE = 60  # after this many, the size itself is probably refused
@@ -114,9 +114,8 @@ class NetworkHunt:
     def skip_warning(self, error: RoamcheckError) -> CodedWarning | None:
         """Return a warning that `error` made the hunt skip a graph, or None if that was deliberate.
 
-        Only the user's own `raise` or `assert` counts as deliberate. Python raises ValueError too,
-        as for `(parent,) = peers`, and so do libraries: often on just the graphs that would show a
-        bug.
+        Only the user's own `raise` or `assert` is deliberate. A ValueError from a library or from
+        Python, as for `(parent,) = peers`, often skips just the graphs that would show a bug.
         """
         cause = error.__cause__ or error
         # The model itself may be an installed package.

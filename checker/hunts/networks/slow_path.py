@@ -1,13 +1,14 @@
-"""Test one random graph of a hunt (a series of random runs) by compiling it to a full model.
+"""Test one graph of a hunt (a series of random runs) on a compiled model of that graph.
 
-This is slower than the usual `FastRun`, and has two uses:
+The usual `FastRun` executes the network without compiling it. Compiling is slower, but has two
+uses:
 
-* Nodes that are asyncio programs have no `FastRun`. Their runtime makes *forward runs* instead.
-* Other nodes also get a short random search on some small graphs. A `FastRun` ends by firing every
-  timer, so it misses a fair cycle in which some timer never fires.
+* Nodes that are asyncio programs have no `FastRun`. Their runtime makes its own *forward runs*.
+* On some small graphs, other nodes get an extra random search. It can find a fair cycle in which
+  some timer never fires, whereas a `FastRun` ends by firing every timer.
 
-The steps found here do not carry over to another graph. So a failure is shrunk by searching smaller
-graphs from scratch.
+The steps found here fit no other graph. So a failure is shrunk by searching smaller graphs from
+scratch.
 """
 
 from __future__ import annotations
@@ -128,13 +129,13 @@ def sampled_run(
 ) -> SearchedRun:
     """Make a few short random runs on a compiled graph, and return their outcome.
 
-    The runs may starve a link, so only invariants count as checked.
+    Only invariants count as checked, since the runs may be unfair to a link.
     """
     examples = NODES_PER_SEARCH // len(graph)
     if SEARCHED_MOVES < system.network.at_most < ALL:
         examples = int(examples * SEARCHED_MOVES / system.network.at_most)
     options = SamplingOptions(
-        # Hypothesis begins each test with its simplest examples, and these searches are short.
+        # Avoid Hypothesis: a search this short would get only its simplest examples.
         strategy="random" if hunt.strategy == "random" else "swarm",
         examples=max(1, examples),
         max_steps=hunt.max_steps or max(DEFAULT_RUN_LENGTH, STEPS_PER_NODE * len(graph)),

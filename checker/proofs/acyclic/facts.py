@@ -1,11 +1,12 @@
-"""Candidate invariants of node states and messages, for the proof that routes form no loops.
+"""Guess invariants of node states and messages, for the proof that routes form no loops.
 
 A *form* is the shape of a state or message, without its integers and node names. Its `Facts` start
-as all the guesses (*templates*) that fit one example. Each counterexample weakens them.
+as all the guesses (*templates*) that fit one example, such as "this integer is at most that one".
+Each counterexample weakens them.
 
-Facts refer to a *vector*: 0, the form's integers, its names' sorted positions, and those nodes'
-ranks. A *rank* is a tuple that must fall along a route. It begins with -1 for the destination, 0
-for a node with a rank, or 1 for a node without.
+Facts compare the items of a *vector*. It holds 0, the form's integers, each node name's position in
+sorted order, and those nodes' ranks. A *rank* is a tuple that must fall along a route. Its first
+item is -1 for the destination, 1 for an unranked node, and otherwise 0.
 """
 
 from __future__ import annotations

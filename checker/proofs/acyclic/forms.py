@@ -39,8 +39,8 @@ def overrides_send(broadcast: FrameType) -> bool:
 class Everyone:
     """A placeholder for a list of all nodes. Only `broadcast` may use it.
 
-    Comparing two such lists must stop the proof, since they may differ. So each has its own
-    instance: a tuple would not call `==` on identical items.
+    `==` stops the proof, since two such lists may differ. Each list needs its own instance, because
+    tuples skip `==` for identical items.
     """
 
     def __init__(self, kind: type) -> None:
@@ -71,7 +71,7 @@ class Everyone:
 
 
 class AllNames(str):
-    """The sole member of the list that replaces `Everyone` in a repetition on real values."""
+    """The one name in the list that replaces `Everyone` when a step is rerun on real values."""
 
     __slots__ = ()
 
@@ -308,7 +308,7 @@ class Splitter:
 def sort_key(member: Any) -> str:
     """Return a sort key for a set's member that does not depend on how nodes are named.
 
-    So a choice by index picks the same member in the symbolic run and in its plain repetition.
+    An index then picks the same member with symbolic names as with real ones.
     """
     run = RUN.value
     if type(member) is Text or type(member) is str:  # the common case, as for timers

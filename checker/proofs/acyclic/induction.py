@@ -33,7 +33,7 @@ from .symbols import RUN, ConcolicRun, Int, Stop, Unfollowed, as_text, concrete,
 MAX_CHOICES = 16  # the most nondeterministic choices in one step
 MAX_INTEGERS = 40  # the most integers in one form
 MAX_FORMS = 3_000
-MAX_PINS = 300  # paths per case on which one line fixes a symbol's value; enough for a byte
+MAX_PINS = 300  # the most values to try where a line needs a concrete number; covers a byte
 LARGE = 8  # the least constant in the user's code that may mean "no route"
 GROUP = 4  # branch conditions negated in one query, since most can never be false
 INFINITY = VARIABLES[-1]  # the Z3 variable for `math.inf` in ranks; see `__init__.py`
@@ -164,10 +164,10 @@ class Induction:
         self.protocol.steps.verify()
 
     def visit(self, form: Form, layout: Layout, event: Event) -> bool:
-        """Check one event on one form, and return True.
+        """Check one event on one form, and return whether the check was made.
 
-        Return False instead if the step names too many nodes, or its assumed facts have not
-        changed.
+        It is skipped if the step names too many nodes, or if the facts that it assumes are
+        unchanged since its last check.
         """
         names = max([layout.names, *((k or 0) + 1 for k in (*event.others, *event.names))])
         if self.others(layout._replace(names=names)) > self.peers:
@@ -231,10 +231,10 @@ class Induction:
 
 
 class Case:
-    """The proof obligation for one event, applied to one form of a node's state.
+    """The proof that one event, applied to one form of a node's state, keeps the invariants.
 
-    Each input is covered by one of `paths`, the code paths that have been run, or by one of
-    `regions`, the conditions that the facts rule out so far.
+    Every input either takes one of the code `paths` that have been run, or lies in one of the
+    `regions`, which the facts rule out so far.
     """
 
     def __init__(self, proof: Induction, form: Form, layout: Layout, event: Event, names: int):
@@ -324,7 +324,7 @@ class Case:
         raises_type_error = isinstance(result, RaisingStep) and result.exception == "TypeError"
         if run.mistyped is not None and not raises_type_error:
             raise Unfollowed("a TypeError is caught, which a symbol may have caused", run.mistyped)
-        # In case a symbol has missed something, real ints and strs must behave the same.
+        # Rerun the step on real ints and strs, to detect any operation that bypassed the symbols.
         plain = CaseExecution(self, values, self.plain_names(values), is_symbolic=False)
         plain.run.is_repetition = True
         plain.run.needs_operands = run.has_sets

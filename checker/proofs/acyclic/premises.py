@@ -267,7 +267,7 @@ class Shown(str):
 
 @dataclass
 class Start:
-    """The initial states that share one form. Any node names may fill it, in any order."""
+    """The initial states that share one form, with any node names in any order."""
 
     count: int  # the number of node names in the form
     me: int
@@ -338,10 +338,10 @@ class Protocol:
             self.roles = [r for r in (min, max) if all(r(self.ring) in names for names in known)]
 
     def rank_roots(self, most_peers: int) -> None:
-        """Rank the destinations (`roots`) by their state like other nodes, instead of below all.
+        """Stop ranking the destinations (`roots`) below all nodes, and rank them by their state.
 
-        This suits a destination that compares offered routes with its own, which always wins. To
-        prove that, any invariant may now put an upper bound on the destination's rank.
+        This suits a destination that compares offered routes with its own. To prove that its own
+        route always wins, any invariant may now put an upper bound on its rank.
         """
         if not self.spellings.literals:  # a literal name might equal the lowest or highest name
             self.roles += [role for role in self.roots if role not in self.roles]

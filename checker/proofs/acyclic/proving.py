@@ -1,9 +1,9 @@
 """Try to prove each `acyclic` property of a model: that next hops never form a loop.
 
 `prove_model` guesses *ranks* (measures that fall along a route) from random runs, and tries an
-induction with each. It raises `peers`, the number of other nodes that one step may name, until all
-steps are covered or a limit is reached. A short search for a real loop then gives a *second
-opinion*.
+induction with each. The induction covers only steps that involve at most `peers` other nodes. So
+`peers` is increased until all steps are covered or a limit is reached. Finally, a short search for
+a real loop cross-checks the answer (the *second opinion*).
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ def prove_model(target: Any, **options: Any) -> ModelProof:
 
 
 def prove_alone(target: Any, **options: Any) -> ModelProof:
-    """Return the answers without a second opinion, which would hide the prover's bugs in tests."""
+    """Return the answers without a second opinion. Tests use this to expose the prover's bugs."""
     return answers_for(target, is_examined=False, **options)
 
 
@@ -239,7 +239,7 @@ class Attempt:
         return None
 
     def climb(self, proof: Induction, samples: Samples) -> None:
-        """Run the induction with ever more `peers`, until no step is left out or to a limit."""
+        """Increase `peers` and rerun the induction, until it covers all steps or hits a limit."""
         verdict = self.verdict
         for peers in range(1, self.peers + SPARE_PEERS + 1):
             is_spare = peers > self.peers

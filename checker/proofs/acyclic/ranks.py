@@ -163,8 +163,8 @@ class Samples:
         # Triples (should rank lower, should rank higher, is strict). The key says whether the run
         # had restarts and repeated old messages.
         self.pairs: dict[bool, list[tuple[View, View, bool]]] = {False: [], True: []}
-        # Like `pairs`, but only for steps that learn a route, compared with the sender at the time
-        # of sending. So the steps after a faulty one do not count against a rank.
+        # Like `pairs`, but only for steps that learn a route, and with the sender's state at the
+        # time of sending. A faulty step then counts once against a rank, not again in later steps.
         self.lessons: list[tuple[View, View, bool]] = []
         self.has_hop = False
         self.has_long_route = False
@@ -278,10 +278,9 @@ class Samples:
                 yield from ((u, "opened", (v, None)), (v, "link_up", (u,)))
 
     def roots(self) -> list[Any]:
-        """Return `min` if the lowest-named node is a destination, and `max` if the highest is.
+        """Return a list with `min` if the lowest-named node is a destination, and likewise `max`.
 
-        The result is a list. A destination starts unlike all other nodes, and was never seen with a
-        next hop.
+        A destination starts unlike all other nodes, and was never seen with a next hop.
         """
         protocol = self.protocol
         routed = {role for view, *_ in self.pairs[False] if view.hops for role in view.roles}
@@ -362,8 +361,8 @@ class Samples:
 class RankGuesser:
     """Finds the rank that the protocol's author meant, even if a faulty step contradicts it.
 
-    A rank that fits all runs of faulty code fits by accident, and its proof would blame a correct
-    step. The intended rank fails only in the few faulty steps.
+    It picks the rank that the fewest steps contradict. If the code is faulty, a rank that fits all
+    runs does so by accident, and its proof would blame a correct step.
     """
 
     def __init__(self, pairs: list[Pair], keys: Keys, labels: set[str]) -> None:

@@ -1,11 +1,11 @@
 """Cross-check a proof that routes form no loops, by briefly searching for a real loop.
 
-Unlike a counterexample, a proof cannot be replayed. So a short exhaustive search (*check*) and some
-random runs (*hunt*) follow, whatever the prover has answered. They use real values instead of the
-prover's symbols, so they expose a false proof if its loop is easy to reach.
+The prover may have bugs, and a proof cannot be replayed like a counterexample. So every answer is
+followed by a short exhaustive search (*check*) and some random runs (*hunt*). These use real values
+instead of symbols, and expose a false proof if its loop is easy to reach.
 
-After a successful proof they are limited by steps, not seconds. Otherwise a busy machine could pass
-a model that an idle one fails.
+After a successful proof, they are limited by steps, not seconds. Otherwise a busy machine could
+pass a model that an idle one fails.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class LoopSearch(GraphSearch):
         return any(each.property == self.verdict.name for each in finding.failures)
 
     def count_failures(self, seed: int, run: GraphRun) -> None:
-        """Count a run's failures if it has a loop or the first exception. Shrinking is slow."""
+        """Count only loops and the first exception, since shrinking other failures wastes time."""
         needs_exception = self.verdict.exception is None and not self.findings
         if needs_exception or any(each.property == self.verdict.name for each in run.failures):
             super().count_failures(seed, run)

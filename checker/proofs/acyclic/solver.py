@@ -44,7 +44,7 @@ class Solver:
     def say(self, text: str, may_be_slow: bool = False) -> str:
         """Send SMT-LIB commands to Z3 and return its reply.
 
-        Z3 loses a Ctrl-C that arrives as it finishes, so it handles Ctrl-C only if `may_be_slow`.
+        Ctrl-C interrupts Z3 only if `may_be_slow`, since Z3 loses a signal that comes as it ends.
         """
         keeps_signal = HAS_CTRL_C_OPTION and not may_be_slow
         try:

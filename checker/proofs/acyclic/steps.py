@@ -116,9 +116,9 @@ def while_unchanged(members: Any, order: list[Any]) -> Iterator[Any]:
 
 
 def order_of_set(members: Any, frame: FrameType) -> Any:
-    """Return an iterator over a set in an order that the prover chooses, if user code iterates.
+    """Return an iterator over a set in an order that the prover chooses, or None.
 
-    Otherwise return None: roamcheck itself iterates only to sort a set, or to send to each member.
+    None is for roamcheck's own code, which only sorts the set or sends to each member.
     """
     while frame.f_back and (
         origin_of(frame.f_globals) is Origin.STANDARD or frame.f_code is inspecting.__code__
@@ -245,7 +245,8 @@ class Steps:
     def watching_frozen(self, node: object, arguments: object) -> Iterator[None]:
         """Add to `thawed` each frozen dataclass of which the block changes an instance.
 
-        The prover copies states without their aliasing, which is sound only for constant objects.
+        The prover's copies forget which references share an object. That is sound only if the
+        object never changes.
         """
         received = [*parts_of(arguments)]
         self.forms.aliased.update(map(type, received))

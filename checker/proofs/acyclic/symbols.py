@@ -1,11 +1,12 @@
 """Symbolic integers and node names, for the proof that routes form no loops.
 
 A handler runs on these *symbols*, `Int` and `Text`, instead of real values. Each has a concrete
-value, and records the comparisons that depend on it. Z3 then finds inputs for the other branches. A
-symbolic name is spelled as a *mark*, a placeholder that no code mentions.
+value, and records the comparisons that depend on it. Z3 then finds inputs for the other branches.
+Within a string, a symbolic name is a *mark*: a placeholder that no code mentions.
 
 Neither class derives from int or str, since C code could then read the value unrecorded. The
-checker's `SymbolicInt` is unfit for user code: it hashes to 0, so `n in {700}` would never branch.
+checker's other class, `SymbolicInt`, would not do: it hashes to 0, so `n in {700}` would record no
+comparison.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Spellings:
         return ["", text, ""] if text in self.own else self.pattern.split(text)
 
     def own_within(self, text: str) -> list[str]:
-        """Return the graphs' own names in a text such as "mote-3:mote-2". They may overlap."""
+        """Return the given graphs' node names that occur in `text`, even if they overlap."""
         if text not in self.mentions:
             self.mentions[text] = sorted(
                 name
@@ -136,7 +137,8 @@ def callers() -> Iterator[FrameType]:
 def is_shown() -> bool:
     """Return whether the text being formatted is only printed, logged or raised.
 
-    Frames of `traceback` or a `Formatter` are skipped, since the model may read their result.
+    Formatting by `traceback` or a `Formatter` does not suffice, since the model may read the
+    result.
     """
     return is_only_shown(f for f in callers() if origin_of(f.f_globals) is not Origin.DIAGNOSTIC)
 

@@ -90,7 +90,10 @@ class Digits:
 
 
 def exchange(frame: FrameType, height: int, count: int, old: object, new: object) -> None:
-    """Replace the deepest `old` among the `count` values below this height of a frame's stack."""
+    """Replace `old` with `new` on a frame's value stack.
+
+    Only the deepest match among the `count` values below position `height` is replaced.
+    """
     words = (ctypes.c_size_t * count).from_address(address_of(frame) + (height - count) * WORD)
     index = [word & ~TAG_BITS for word in words].index(id(old))
     is_owned = not words[index] & TAG_BITS
@@ -168,8 +171,8 @@ def compared_parts(value: object) -> list[Any]:
 def require_own_error(error: BaseException, traceback: TracebackType | None) -> None:
     """Stop the proof if the prover, and not the model, has caused a handler's exception.
 
-    Only runs on real values are tested. A symbol may rightly raise, as in `n // 0`, and the
-    repetition on real values must then raise too.
+    Symbolic runs are exempt, since a symbol may rightly raise, as in `n // 0`. They are rerun on
+    real values, which must then raise too.
     """
     if RUN.value.is_symbolic or not isinstance(error, Exception):
         return
@@ -291,7 +294,8 @@ class SymbolWatch:
         if name in CALLS:
             is_hashing = operands[0] is hash and frame.f_code.co_name == "__hash__"
             if is_hashing:
-                # A global dict's key may have hashed a literal name before tracing began.
+                # Refuse to hash a symbolic name. It would miss a key of a global dict that was
+                # hashed with a literal name before tracing began.
                 if Text in map(type, parts_of(operands)):
                     refuse("a name is hashed in `__hash__`; make the key a frozen dataclass")
             elif not (is_standard and operands[0] is id):

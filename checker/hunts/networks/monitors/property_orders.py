@@ -1,8 +1,9 @@
 """Warn if a property's verdict in a random run depends on the order of a set such as `net.links`.
 
-An exhaustive check tries up to 120 orders for each call, and warns if there are more. The six
-directed links of a triangle have 720, so nearly every random run would warn. This module instead
-repeats some calls in a few orders, and warns only if their verdicts differ.
+An exhaustive check calls a property with up to 120 orders of a set, and warns if there are more.
+That rule would warn in nearly every random run, since even a triangle's six directed links have 720
+orders. This module instead repeats some calls in a few orders, and warns only if their verdicts
+differ.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ class SampledOrders:
             return iter(members)
         self.places.add(place_of(caller))
         content = frozenset(map(id, members))
-        if content not in self.orders:  # the entry keeps the members alive, and their ids valid
+        if content not in self.orders:  # the entry keeps the members alive, so no id is reused
             members.sort(key=identity)
             ranks = sampled_order(len(members), self.number)
             self.orders[content] = [members[rank] for rank in ranks]
@@ -63,7 +64,10 @@ class SampledOrders:
 
 
 def deciding_places(call: Callable[[], bool | str], holds: bool) -> set[str]:
-    """Return where a property iterates over sets, if some order contradicts `holds`."""
+    """Retry a property with other orders of its sets, to see if its verdict differs from `holds`.
+
+    If it does, return the code locations that iterate over sets. Otherwise return an empty set.
+    """
     first = SampledOrders(0)
     if first.verdict(call) is not holds:
         return first.places

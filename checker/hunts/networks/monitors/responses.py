@@ -40,11 +40,11 @@ class Responses:
             self.observe(state, None, position, time)
 
     def unanswered(self, position: int) -> list[Failure]:
-        """Return the `leads_to` properties that have awaited a response since this position."""
+        """Return a failure for each property that has awaited a response since `position`."""
         return [prop.failure() for prop in self.properties if prop.waits_since(position)]
 
     def may_end(self, position: int) -> bool:
-        """Return whether the run may end, as no old trigger awaits its response.
+        """Return whether the run may end, which it may unless `awaits_response` is true.
 
         Call it once the run is otherwise long enough. The first call sets `first_end`.
         """

@@ -46,7 +46,7 @@ class RunMonitors:
         self.needs_rest = bool(self.at_rest or self.termination)
         frequent = [*watched, *(side for prop in leads_to for side in prop.sides)]
         frequent += self.lasting if layout.clock else ()
-        # Watching which fields change pays only if that can spare a costly call of a property.
+        # Track which fields change, but only if that can spare a costly call of a property.
         self.fields = None
         if any(prop.is_costly or prop.is_guarded for prop in frequent):
             self.fields = FieldWatch(prop.analysis for prop in frequent)
@@ -89,7 +89,10 @@ class RunMonitors:
         self.judgement.judged.update(self.responses.properties, self.termination)
 
     def note_settled(self) -> None:
-        """Count `eventually_always` and `leads_to` as judged, in a run whose timers never stop."""
+        """Mark the `eventually_always` and `leads_to` properties as checked.
+
+        This is for a run that passes while its timers are still running.
+        """
         self.judgement.judged.update(self.lasting, self.responses.properties)
 
     def endless_failures(self, position: int) -> list[Failure]:

@@ -46,7 +46,7 @@ class Obligations(RunProperty):
 
     @cached_property
     def pairs(self) -> list[dict[Chosen, list[Pair]]]:
-        """For the trigger and for the response, maps a choice of nodes to its `Pair`s."""
+        """Two indexes of the `Pair`s: by the trigger's nodes, and by the response's nodes."""
         pairs: list[dict[Chosen, list[Pair]]] = [{}, {}]
         for names in product(*self.ranging.values()):
             if not has_repeats(names):
@@ -82,7 +82,7 @@ class Obligations(RunProperty):
 
 
 class StepProperty(RunProperty):
-    """A function of `every_step`."""
+    """An `every_step` property, which compares a node before and after a step."""
 
     def __init__(self, layout: SparseLayout, name: str, function: StepFunction) -> None:
         super().__init__(name, PropertyKind.EVERY_STEP)
@@ -112,9 +112,7 @@ class StepProperty(RunProperty):
 
 
 class StepWatch:
-    """Calls the `every_step` properties. It keeps old snapshots, as handlers change nodes in
-    place.
-    """
+    """Calls the `every_step` properties, with snapshots since handlers change nodes in place."""
 
     def __init__(self, layout: SparseLayout, properties: Iterable[StepProperty]) -> None:
         self.layout = layout

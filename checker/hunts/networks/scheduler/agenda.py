@@ -1,9 +1,11 @@
 """Keep the future events of a run with simulated time, in a heap ordered by time.
 
 An event is a timer, a queued message, or *unbounded* work, for which the model sets no time limit
-(such as noticing a failed link). Each timer and message has a *tag*, a unique number that is also
-stored in the state. A step does not report what it cancels. So an event stays on the heap, and is
-dropped at the top if its tag has left the state.
+(such as noticing a failed link).
+
+A step may cancel a timer or message without reporting it. So each has a *tag*, a unique number that
+is stored both in its event and in the state. An event that reaches the top of the heap is dropped
+if the state no longer has its tag.
 """
 
 from __future__ import annotations
@@ -134,7 +136,7 @@ class Agenda:
         self.dormant.clear()
 
     def redraw(self, keys: Iterable[Key], delay: int = 0) -> None:
-        """Give some of the `unbounded` work new moments, which are at least `delay` ahead."""
+        """Reschedule the `unbounded` events `keys`, for at least `delay` from now."""
         time = self.layout.now + delay
         for key in keys:
             self.unbounded[key] = replace(self.unbounded[key], earliest=time, latest=time)
@@ -147,9 +149,7 @@ class Agenda:
                 heappush(self.heap, (self.layout.now, *event[1:]))
 
     def review(self, state: SparseState, work: Iterable[Any]) -> None:
-        """Update the agenda after a step that may have changed anything. `work` is all pending
-        work.
-        """
+        """Reschedule from all pending `work`, after a step that may have changed anything."""
         layout = self.layout
         self.release([*self.held])
         known = self.unbounded
@@ -166,10 +166,10 @@ class Agenda:
                     self.add(key, self.unbounded[key])
 
     def find_moved(self, state: SparseState, slot: Any) -> None:
-        """Schedule the items that have moved into this TCP queue with an existing tag.
+        """Schedule the items that have moved here, to the TCP queue `slot`, from another queue.
 
-        A message keeps its tag when its connection ends, and a connection request passes its tag
-        on.
+        They have no new tag: a message keeps its tag when its connection ends, and a connection
+        request passes its tag on.
         """
         key = key_serving(slot)
         for item in queue_of(key, slot, state):

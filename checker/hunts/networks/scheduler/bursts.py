@@ -26,8 +26,8 @@ ROLES = {
     **dict.fromkeys((*MESSAGE_FAULTS, "early", CRASH_IN_HANDLER), "fault"),
 }
 UNDONE_BY = {"down": "up", "crash": "restart"}
-PROPOSALS = 4  # the tries at drawing nodes for a move that `may` lists without nodes
-STEPS_PER_REPEAT = 100  # the average allowance, or an endless exchange would take all steps
+PROPOSALS = 4  # how often to draw nodes for a move that `Network.may` lists without nodes
+STEPS_PER_REPEAT = 100  # the average steps allowed per repeat, in case an exchange never ends
 
 
 class Pattern(Enum):
@@ -54,8 +54,8 @@ class BurstMaker:
         self.breaks = self.kinds("break")
         self.mends = [kind for kind in self.kinds("mend") if self.keys[kind]]
         self.undoing: list[Key] = []  # the moves that undo the breaks; seldom drawn by chance
-        # The first move made of each kind. Most runs stick to it, since a buffer belongs to one
-        # node.
+        # The first move made of each kind. Most runs repeat that very move, so that one node's
+        # buffer fills.
         self.favourites: dict[Kind, Key] = {}
         self.is_focused = self.rng.random() < 0.8
 
@@ -72,7 +72,7 @@ class BurstMaker:
         self.mend()
         if self.keys:
             self.burst(pattern)
-            # Some state is left by one burst, and does harm only in the next.
+            # A second burst finds bugs that need state left over from the first.
             is_cheap = self.length <= USUAL_LIMITS[-1] and pattern is not Pattern.CROWD
             if is_cheap and self.rng.random() < 0.25:
                 self.favourites.clear()
@@ -108,7 +108,7 @@ class BurstMaker:
         obstacles = self.breaks or others  # without a known break, any other input may act as one
         if pattern is Pattern.AWAY and obstacles:
             self.insist(rng.choice(obstacles))
-            if rng.random() < 0.7:  # both ends notice
+            if rng.random() < 0.7:  # let both ends notice the break
                 self.driver.advance(0)
         for kind in islice(cycle(repeated), length):
             if not self.insist(kind) and not self.enable(kind, others) and len(repeated) == 1:
@@ -119,7 +119,7 @@ class BurstMaker:
             any(map(self.insist, rng.sample(others, len(others))))
 
     def enable(self, kind: Kind, others: Sequence[Kind]) -> bool:
-        """Try to re-enable the move `kind` by one of `others`, and return whether it was then made.
+        """Try to re-enable the move `kind` by one of `others`. Return whether `kind` then ran.
 
         For example, `subscribe` is possible again after `unsubscribe`.
         """
@@ -130,7 +130,7 @@ class BurstMaker:
         rng = self.rng
         has_input = bool(self.inputs) and rng.random() < 0.4
         companion = rng.choice(self.inputs) if has_input else None
-        for kind in rng.sample(self.breaks, len(self.breaks)):  # a kind may have a small budget
+        for kind in rng.sample(self.breaks, len(self.breaks)):  # one kind's budget may run out
             while length and self.insist(kind):
                 length -= 1
                 self.driver.advance(0)

@@ -17,8 +17,8 @@ from roamcheck.checker.hunts.networks.execution.running_network import RunningNe
 AIMED_TRIES = 4  # tries with the target node; few, since each calls the function
 OTHER_TRIES = 8  # tries with any arguments; `last_resort` tries more
 WEIGHTS = (1, 1, 1, 0.2, 4)  # each run draws one of these weights for each function
-# In a model with `settles` (delayed clean-up steps), the fraction of calls that reuse the latest
-# arguments. Only a client that returns to the same broker races with that broker's clean-up.
+# The fraction of calls that reuse the latest arguments, if the model has delayed clean-up steps
+# (`settles`). A client races with a broker's clean-up only by returning to the same broker.
 REPEATED_SHARE = 0.4
 
 
@@ -56,8 +56,9 @@ class FunctionMoves:
     def candidates(self, name: str) -> Iterator[list[Key]]:
         """Yield lists of the possible calls of the function `name`, the preferred list first.
 
-        A function in `plain` prefers its *usual* calls, which differ from its first listed call
-        only in their nodes. Only the first function in `plain` may fall back on other calls.
+        A *usual* call has the arguments of the function's first listed call, apart from nodes. The
+        functions in `self.plain` get only usual calls, except that the first may fall back on
+        others.
         """
         keys = self.by_name[name]
         if name in self.plain:
@@ -75,7 +76,7 @@ class FunctionMoves:
         return self.accepted(near) or self.accepted(self.some(keys, OTHER_TRIES))
 
     def last_resort(self) -> Key | None:
-        """Try every function, with enough arguments to find the one node that it may accept."""
+        """Return any accepted call. Try many arguments, as a function may accept only one node."""
         tries = 2 * len(self.running.layout.nodes)
         names = self.rng.sample([*self.by_name], len(self.by_name))
         for keys in chain(*map(self.candidates, names), self.by_name.values()):

@@ -1,17 +1,18 @@
-"""Drive one random run: choose its moves, its faults and the order of the network's steps.
+"""Drive one random test run: choose its moves, its faults and the order of the network's steps.
 
 A *move* is an action of the environment, such as a link failure. A run alternates moves with
-*pauses*, in which the network works. Each *budget*, such as `crashes=2`, gives the run *turns* for
-moves. *Rest* is what `on_rest` waits for: nothing is pending, and only background timers run.
+*pauses*, in which the network works. A *budget*, such as `crashes=2`, allows a number of moves
+(*turns*). The network is at *rest* if nothing is pending and only background timers run; the
+model's `on_rest` hook waits for that.
 
-**Whatever an exhaustive check can do within the budgets has a chance in a run.** A heuristic may
-weigh the steps, but may not exclude any. Two rules suffice:
+**Whatever an exhaustive check can do within the budgets has a chance in a run.** Two rules ensure
+that:
 
-* Any pause may be a random *walk*: any number of the network's own steps, each drawn from all that
-  are enabled, after any delay. There is a pause before each move, each recovery, and the end.
-* Any enabled move may follow, since each budget has its own turns and a recovery needs no turn.
+* Any pause may be a random *walk*: any number of the network's enabled steps, in any order and
+  after any delays. There is a pause before each move, each recovery, and the end.
+* Any enabled move may come next, since each budget has its own turns and a recovery needs none.
 
-There are exceptions:
+Heuristics may weigh the steps, but exclude none. The exceptions are:
 
 * A run has a limit of steps, and one pause gets only a part of it.
 * A delay has two significant digits (`schedules.py`).
@@ -19,10 +20,10 @@ There are exceptions:
 * No crash interrupts a handler that `on_rest` calls, or that a loss calls in a timed run.
 * The endless part of a run follows one fair schedule.
 
-`tests/support/histories.py` compares the drawn histories with those of the compiled model.
+`tests/support/histories.py` tests this against the compiled model.
 
 Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
-plan (`plans.py`), which makes some kinds of move rare and others frequent.
+*plan* (`plans.py`), which makes some kinds of move rare and others frequent.
 """
 
 from __future__ import annotations
@@ -67,15 +68,18 @@ FREQUENT_WALKS = 0.9  # the fraction of walks in such runs; other pauses make pr
 WALKING_EAGERNESS = 0.8  # the chance that such a run spends all budgets, as most histories do
 USUAL_WALKS = 0.1  # the fraction of pauses that are walks in all other runs
 UNSETTLED_SHARE = 0.4  # the fraction of non-walk pauses that hold back the steps of `settles`
-# The least chance of making a due move, such as a restart: a node that stays down tests little.
+# The least chance of making a move that needs no turn, such as a restart. A node that stays down
+# tests little.
 DUE_SHARE = 0.4
 UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a walking run may have more
-# Extra turns for when no move was enabled. A link cannot return before its failure is noticed.
+# Extra attempts if no move was enabled. For example, a link can return only once its failure has
+# been noticed.
 RETRIED_TURNS = 2
 PROPOSALS = 12  # the tries for each move, since most moves are disabled at most nodes
 WAIT_DIVISOR = 8  # one wait gets an eighth of the steps, since the network may never rest
-# A model with `on_rest` promises little before its first rest. So most of its runs *warm up*: they
-# rest after their first move, begin with the usual arguments of functions, and spend their budgets.
+# A model with `on_rest` guarantees little until it has first rested. So most of its runs *warm up*:
+# they rest after their first move, first call move functions with their usual arguments, and spend
+# their budgets.
 REST_SHARES = (0, 0.2, 0.5)  # a run draws the fraction of its later moves that wait for rest
 SKIPPED_RESTS = 0.1  # the fraction of unplanned rests that skip the optional `on_rest`
 EARLIEST_RESTS = 0.3  # the fraction of planned rests that give background timers no extra turn
@@ -142,7 +146,7 @@ class Driver(ABC):
     def rest_at_end(self) -> None:
         if self.has_rest_move:
             self.stop_faults()
-            # If a property needs rest, the run's end waits for that anyway.
+            # Wait only briefly if a property needs rest, since the run's end then waits again.
             self.rest(waits_long=not self.running.monitors.needs_rest)
 
     def settle(self) -> None:
@@ -150,8 +154,8 @@ class Driver(ABC):
         self.stop_faults()
         self.end_fairly()
         running = self.running
-        # A failure or a step that the constraint cut off explains why rest never came, so do not
-        # also report the wait as timed out.
+        # Do not report a timed-out wait for rest if the run has failed, or if the model's
+        # constraint has blocked a step. Either may be why rest never came.
         if running.judgement.failures or running.last_cut_off >= 0:
             self.rest_timed_out = False
         self.rest_timed_out = self.rest_timed_out and not self.has_finished_work()
@@ -223,20 +227,18 @@ class Driver(ABC):
         return rng.randint(fewest, rng.choice((min(3, most), most)))
 
     def make_due_move(self, turns_left: int) -> bool:
-        """Perhaps make a move that uses no budget: one that the model lists, a restart or a
-        heal.
-        """
+        """Perhaps make a move that needs no budget: a restart, a heal, or a listed move."""
         due = self.running.due_moves()
         if not due or self.rng.random() >= max(DUE_SHARE, len(due) / (len(due) + turns_left)):
             return False
         return any(map(self.move, self.rng.sample(due, len(due))))
 
     def make_optional_move(self, turns: Turns) -> bool:
-        """Make a random move of `may` or a fault, and charge its budget. Return whether one was
-        made.
+        """Make a random move of `Network.may` or a fault, and return whether one was made.
 
-        Crashes are drawn here: as "fail" from the budget `crashes`, as CRASH_IN_HANDLER, or as
-        "crash" from `may`. Only a crash in the first `start` is drawn in `RunningNetwork.starting`.
+        Its budget in `turns` is charged. All crashes are drawn here ("fail", "crash" and
+        CRASH_IN_HANDLER), except that `RunningNetwork.starting` draws those in a node's first
+        `start`.
         """
         groups = {action: group for group, left in turns.items() if left for action in group}
         weights = [self.plan.weights[WEIGHED_AS.get(action, action)] for action in groups]
@@ -328,9 +330,7 @@ class Driver(ABC):
         return int(self.steps_per_wait ** rng.random())
 
     def maybe_pause_long(self, moves: int) -> None:
-        """Sometimes let up to hundreds of timer periods pass. `moves` is the run's total of
-        moves.
-        """
+        """Sometimes pause for up to hundreds of timer periods. The run has `moves` moves in all."""
         running = self.running
         rng = self.rng
         if not running.timer_nodes or self.is_over() or not is_long(rng, len(self.names), moves):
@@ -339,7 +339,8 @@ class Driver(ABC):
         end = min(start + self.pause_steps, self.max_steps)
         outlasts_changes = rng.random() < FULL_PAUSE_SHARE / len(self.names)
         forms = None
-        # The period at which the nodes were last compared. Comparing is costly, so the gaps double.
+        # The period in which the nodes were last checked for changes. That is costly, so the
+        # intervals double.
         compared = 0
         for number, is_round in enumerate(islice(self.periods(end), draw_periods(rng)), 1):
             if is_round and number > 2 * compared and not outlasts_changes:
@@ -355,7 +356,10 @@ class Driver(ABC):
         return False
 
     def count_pause(self, start: int, end: int) -> None:
-        """Charge a long pause to `pause_steps`. It began at step `start`, with the limit `end`."""
+        """Deduct a long pause's steps from `pause_steps`.
+
+        The pause began at step `start`, and was allowed to last until step `end`.
+        """
         running = self.running
         taken = len(running.steps) - start
         self.pause_steps -= taken
@@ -386,9 +390,9 @@ class Driver(ABC):
         return self.is_resting() and not any(self.running.awaited_timers())
 
     def move_after_rest(self) -> bool:
-        """Wait for rest, then try all move functions. Return whether any accepted a call.
+        """Wait for rest, then try to make a move of any user function. Return whether that worked.
 
-        The functions may all refuse until `on_rest` has run.
+        The wait helps because the functions may all refuse until `on_rest` has run.
         """
         self.advance(0)
         self.rest()

@@ -17,7 +17,7 @@ from .agenda import Agenda, Event
 from .interference import Interference
 from .timeline import Timeline
 
-# The actions by which a node learns of a disconnect (link, TCP), and the peer's index in `nodes`.
+# For each action that tells a node of a disconnect (link or TCP), the peer's index in `nodes`.
 PEER_INDEX = {"notice": 1, "end": 0}
 
 
@@ -42,7 +42,7 @@ class EventLoop:
         self.timeline.judge()
 
     def note_step(self, changed: set[Part], visible: set[Part]) -> None:
-        """Bring the agenda and the timeline up to date after any step, whoever has taken it."""
+        """Update the agenda and the timeline after any step, including the driver's moves."""
         running = self.running
         step = running.steps[-1]
         agenda = self.agenda
@@ -64,8 +64,8 @@ class EventLoop:
         self.timeline.disturbed = step.time
         if step.is_move:
             self.move_times.append(step.time)
-        # Once all moves are detected, only a new move restarts the wait for convergence. Otherwise
-        # a protocol that keeps closing links by itself would never be judged.
+        # Restart the wait for convergence on a move, or while some move is unnoticed. If every
+        # notice restarted it, a protocol that keeps closing links would never be judged.
         if step.is_move or not self.is_detected:
             self.is_detected = False
             self.timeline.lapses.restart(step.time, len(self.running.steps))
@@ -118,7 +118,8 @@ class EventLoop:
         elif (self.interference.is_active() and self.strike(event)) or running.attempt(
             key, choices
         ):
-            # A duplicate stays in flight, and a request may take several steps.
+            # Reschedule the event if it is still pending: a duplicate stays in flight, and a
+            # request may take several steps.
             if self.layout.acting is None and agenda.is_pending(event, running.state):
                 agenda.add(key, window)
         elif running.is_cut_off:  # time cannot pass without this step
@@ -154,7 +155,7 @@ class EventLoop:
             )
 
         def attempt(fault: str) -> bool:
-            # On a FIFO channel, the first way to lose a message is to lose the head.
+            # On a FIFO channel, choice 0 of "lose" drops the message at the head.
             return running.attempt((fault, channel, ordinal), (0,) if fault == "lose" else choices)
 
         return self.interference.strike(channel, kind, attempt)
@@ -173,7 +174,8 @@ class EventLoop:
         This is where the `when_quiescent` properties are called.
         """
         running = self.running
-        # A delivery that was tried and deferred has moved the clock, but has left no step.
+        # A deferred delivery advances the clock but records no step. So record a WAIT step, which
+        # gives the trace the same time.
         if (time := self.agenda.end_of_held()) > (running.steps[-1].time if running.steps else 0):
             self.timeline.wait_until(time)
             if not running.has_ended:

@@ -31,10 +31,10 @@ from .untimed_driver import UntimedDriver
 
 
 class FastHunter:
-    """Makes runs with the settings `hunt`. `sample` is the model built on any one graph.
+    """Makes test runs with the settings in `hunt`. `sample` is the model, built on any one graph.
 
-    Shrinking tries graphs that no seed would draw, and the model's function may refuse those. The
-    run on a refused graph has no steps and no failure.
+    Shrinking may try a graph that the model refuses to be built on. That run has no steps and no
+    failure.
     """
 
     def __init__(self, hunt: NetworkHunt, sample: NetworkSystem) -> None:
@@ -45,9 +45,7 @@ class FastHunter:
         self.patience: ShrinkLimits | None = None
 
     def like(self, run: FastRun) -> FastHunter:
-        """Return a hunter that has the settings of `run`, so that it can replay that run's
-        steps.
-        """
+        """Return a hunter with the settings of `run`, for replaying that run's steps."""
         hunter = self.for_rounds(run.rounds)
         hunter.hunt = self.hunt.widened(run.burst_bounds)
         hunter.start_choices = run.start_choices

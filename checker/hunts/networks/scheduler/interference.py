@@ -15,10 +15,11 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random
 
-# The chance that a trap strikes a new kind of message. It is below 1, so a reply can be hit too.
+# The chance that a trap strikes a new kind of message. At 1, it would always hit a request and
+# never the reply.
 TRAP_CHANCE = 0.5
-# The chance of noise, before it is scaled by the run's fraction of random walks. Noise soon spends
-# a small budget, so few planned runs have it.
+# The chance that a run has noise, before scaling by its fraction of random pauses (walks). Noise
+# soon spends a small budget of faults, so runs with few walks seldom get it.
 NOISY_SHARE = 0.6
 NOISE_RATES = (0.02, 0.2, 0.5)  # low rates reach late messages; high rates cluster faults
 TRAPPING_SHARE = 0.5  # the fraction of the runs without noise that set traps

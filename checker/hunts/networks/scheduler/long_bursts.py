@@ -28,8 +28,8 @@ from .timed_driver import TimedDriver
 from .untimed_driver import UntimedDriver
 
 NUMBER = re.compile(r"\d+")
-# A timed repeat waits at most this many times a message's trip across the network, since beacons
-# may always be in flight.
+# With simulated time, each repeat waits for at most this many network crossings. It cannot wait for
+# empty channels, since beacons may always be in flight.
 CROSSINGS = 4
 
 
@@ -43,7 +43,10 @@ class LongBurstMaker(BurstMaker):
         self.sequel: list[Key] = []  # the moves of `Recipe.sequel` that were made
 
     def follow(self, recipe: Recipe, counts: Iterable[int]) -> None:
-        """Make a repeat for each of the `counts`, while the steps and the model's budgets last."""
+        """Play the recipe's setup, then its repeated moves once for each item of `counts`.
+
+        Stop early if the steps or the model's budgets run out.
+        """
         self.roams = recipe.roams
         is_away = any(map(self.is_break, recipe.setup))
         is_cycle = any(map(self.is_break, recipe.repeated))
@@ -110,8 +113,9 @@ class LongBurstMaker(BurstMaker):
         return (key[0], key[2]) in self.breaks
 
     def play(self, key: Key, is_hurried: bool = False) -> bool:
-        """Make a move, retrying once the network is idle. Unless `is_hurried`, deliver what it
-        sends.
+        """Make a move, and deliver its messages unless `is_hurried`.
+
+        A disabled move is retried once the network is idle.
         """
         if not self.make_like(key):
             self.calm()
@@ -211,7 +215,7 @@ class LongBurstMaker(BurstMaker):
         return [("act", (name,), stable_str(each)) for each in self.running.offered("act", name)]
 
     def own_values(self) -> Iterator[tuple[str, Any]]:
-        """Yield the attributes of the user's nodes and the user's environment, for a `Growth`."""
+        """Yield the user's node attributes and environment by name, to see which ones grow."""
         state = self.running.state
         for name in self.driver.names:
             node = state[name].node

@@ -16,7 +16,7 @@ from roamcheck.checker.hunts.networks.long_runs import waits_in_full
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MOVES, ON_REST
 from roamcheck.checker.hunts.plans import plan_digits
 
-# A plan has few digits, so a rare action has the weight of a similar one.
+# A plan has too few digits for all actions, so each rare action shares the weight of a similar one.
 WEIGHED_AS = {
     "early": "lose",
     "split": "cut",

@@ -68,7 +68,7 @@ class Proposer:
         self.latest = move
 
     def offer(self, action: str, name: str) -> Key | None:
-        """Return a step for one of the node's timers or actions."""
+        """Return a step for a random timer or action of the node `name`, or None if it has none."""
         options = self.running.offered(action, name)
         return (action, (name,), stable_str(self.rng.choice(options))) if options else None
 
@@ -109,7 +109,7 @@ class Proposer:
         return rng.choice(by_node.get(key[1][:1]) or rng.choice([*by_node.values()]))
 
     def side_around(self, who: str) -> tuple[str, ...]:
-        """Return one side of a partition, which mostly follows the links."""
+        """Draw a mostly connected group around `who`, and return it or the other nodes."""
         rng = self.rng
         everyone = self.running.layout.participants
         most = min(len(everyone) // 2, MAX_BLOCKED_PAIRS // len(self.names))

@@ -1,6 +1,7 @@
-"""Deliver pending messages and do other pending work in round-robin order, in an untimed run.
+"""Deliver messages and do other pending work round-robin, in a run without simulated time.
 
-A *slot* holds such work, as a channel does. The network *rests* when no slot can be served.
+A *slot* is a channel or any other holder of pending work. To *serve* it is to do its next piece of
+work. The network *rests* when no slot can be served.
 """
 
 from __future__ import annotations
@@ -35,10 +36,10 @@ class Rounds:
             running.steps.append(REST)
 
     def drain(self, max_steps: float = float("inf")) -> bool:
-        """Serve the pending slots in turn, and return whether the network has come to rest.
+        """Serve the pending slots round-robin, and return whether the network has come to rest.
 
-        A message crosses a network in at most one turn per node. Give up after several times that
-        many turns, so that timers and moves get to run. The 20 extra turns allow for a handshake.
+        A message crosses the network in at most one pass per node. Give up after several times
+        that, plus 20 passes for a handshake, so that timers and moves get to run.
         """
         running = self.running
         for _ in range(20 + 4 * len(running.layout.nodes)):

@@ -22,8 +22,8 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 # A time, the rank among the events of that time, and the choices of the step.
 Moment = tuple[int, float, tuple[int, ...]]
 Range = tuple[int, int]  # a timer's shortest and longest duration
-# Bounds on how many periods of the peer's timer a notice is put off. A protocol usually gives up on
-# its peer after 3 to 50 ticks.
+# The fewest and most periods of the peer's timer by which a notice is postponed. A protocol usually
+# gives up on its peer after 3 to 50 ticks.
 UNAWARE_PERIODS = 5, 64
 VARYING_SHARE = 0.25  # the fraction of runs whose delays stay random to the end
 
@@ -40,7 +40,10 @@ class Punctual:
         return max(earliest, window.latest), inf, ()
 
     def later_notice(self, window: TimeWindow, periods: Sequence[int]) -> int | None:
-        """Return a later time for a due notice, or None. `periods` are the peer's timers."""
+        """Return the time to which to postpone a notice, or None.
+
+        `periods` are the durations of the peer's timers.
+        """
         return None
 
     def note_end_of_faults(self) -> None:
@@ -51,7 +54,10 @@ class Punctual:
 
 
 class Drawn(Punctual):
-    """A schedule of random times. After the last move, most runs soon vary only their timers."""
+    """A schedule of random times.
+
+    In most runs, messages stop getting random delays soon after the last move.
+    """
 
     def __init__(self, clock: TaggedClock, rng: Random) -> None:
         self.clock = clock
@@ -192,6 +198,7 @@ class Scripted(Punctual):
         index = bisect_left(moments, (earliest,))
         if index == len(moments) or (window.tag and moments[index][0] > window.latest):
             return super().moment(key, window, earliest)
-        # A timer that is restarted before its moment needs that moment again.
+        # Keep a timer's recorded time if it is still ahead: the timer may be restarted, and need it
+        # again.
         is_kept = window.timer is not None and moments[index][0] > earliest
         return moments[index] if is_kept else moments.pop(index)

@@ -50,7 +50,7 @@ CLOCK_PAUSES = 0.75
 IDLE_SHARE = 0.5  # the chance that an idle network then waits beyond `time_limit`
 # The fraction of runs with clock drift. Most timer ranges are jitter, and need independent draws.
 DRIFT_SHARE = 0.25
-DRIFTED_PERIODS = 8  # when a fast timer leads a slow one by this, all phases have occurred
+DRIFTED_PERIODS = 8  # a lead of this many periods has covered all phases of two timers
 BURSTS = (1, 1, 1, 2, 4, 16)  # faults in a row; a route expires only after several losses
 
 
@@ -100,7 +100,8 @@ class TimedDriver(Driver):
     def timing(self, ending: Ending) -> Timing:
         now = self.running.layout.now
         lapses = self.timeline.lapses
-        # After a long pause, the longest timer may be one that had backed off, and was cancelled.
+        # After a long pause, do not call the run too brief for its longest timer. That timer may
+        # have backed off during the pause, and been cancelled.
         is_too_brief = ending is Ending.BRIEF and not self.had_long_pause
         return Timing(
             calm_start=lapses.calm_time,
@@ -114,9 +115,7 @@ class TimedDriver(Driver):
         )
 
     def draw_turns(self) -> Turns:
-        """Return each budget's number of moves. Also draw clock drift and late failure
-        detection.
-        """
+        """Return the moves that each budget allows. Also draw clock drift and detection delays."""
         turns = super().draw_turns()
         rng = self.rng
         if rng.random() < aged_share(len(self.names)) / 2:
@@ -242,9 +241,9 @@ class TimedDriver(Driver):
         super().pause(moves, rest_share)
 
     def await_expiry(self) -> None:
-        """Let the model's `time_limit` pass, and record in `waits` whether the steps sufficed.
+        """Wait for the model's `time_limit`, and record in `waits` whether the steps sufficed.
 
-        If the user has set no limit, the wait gets fewer steps, and always counts as complete.
+        If that limit is only the default, the wait gets fewer steps, and always counts as complete.
         """
         if self.timeline.has_stated_limit():
             steps = self.max_steps // 2 if self.limits.is_stated else self.max_steps
@@ -309,7 +308,10 @@ class TimedDriver(Driver):
         self.await_drift()
 
     def await_detection(self) -> None:
-        """Run until the delayed work, such as noticing a failed link, is done. Delay no more."""
+        """Run until the delayed work, such as noticing a failed link, is done.
+
+        Later work is not delayed.
+        """
         if not self.schedule.lateness:
             return
         self.schedule.lateness = 0

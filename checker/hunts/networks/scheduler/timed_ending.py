@@ -61,7 +61,7 @@ class TimedEnding:
         self.chances = 0  # how often a state could have been compared
 
     def settle(self, max_steps: int) -> None:
-        """Run to the end. At a limit, the run may still pass if its properties have long held."""
+        """Finish the run. Even at a limit, it may pass if its properties have long held."""
         self.run_to_end(max_steps)
         has_held = self.events.is_detected and self.has_held_for_long() and not self.owes_time()
         if self.judgement.ending in INCOMPLETE and has_held:
@@ -177,7 +177,7 @@ class TimedEnding:
     def suspects(self, haste: int = 1) -> list[Failure]:
         """Return a suspected failure for each property that has been unmet for too long.
 
-        Each wait is first multiplied by `haste`, so a value above 1 looks ahead.
+        The elapsed time and steps are multiplied by `haste`, so 2 predicts upcoming suspicions.
         """
         lapses = self.lapses
         found = []
@@ -199,8 +199,8 @@ class TimedEnding:
     def is_overdue(self, time: int, steps: int) -> bool:
         """Return whether a property that is unmet after `time` and `steps` should be suspected.
 
-        A protocol without timers has no pace of its own, so it is judged by `SUSPECT_STEPS`.
-        Shrinking may set its own limit in `patience`.
+        Without timers there is no time scale, so `SUSPECT_STEPS` decides. Runs that shrink a
+        failure may have a lower limit, in `self.patience`.
         """
         rounds = time // self.round_time()
         if self.patience is not None and self.patience.spans is not None:

@@ -27,8 +27,8 @@ from roamcheck.nodes.moments import PROPERTIES
 
 from .agenda import Agenda
 
-# How often properties that read a clock are checked in one wait with no event ahead. That is about
-# five checks per power of ten of time.
+# The number of checks of clock-reading properties during a wait with no event ahead. It gives about
+# five checks for each tenfold increase in time.
 LOOKS_AT_REST = 16
 
 
@@ -65,7 +65,7 @@ class Timeline:
         self.running.end(bound)
 
     def unseen_wait(self) -> int:
-        """Return how long a node may wait by reading its clock, without any timer to show it."""
+        """Return how long a node may await a deadline by reading its clock, without a timer."""
         return self.time_limit if self.layout.reads_clock() else 0
 
     def has_stated_limit(self) -> bool:
@@ -191,7 +191,7 @@ class Timeline:
             self.judgement.fail(replace(failure, is_suspected=failure.property in timed))
 
     def count_lateness(self, time: int) -> None:
-        """Record that the current lapses last until `time`, and fail if that is too late."""
+        """Record that the current lapses last until `time`. Fail if that is past the deadline."""
         if self.agenda.unbounded:  # a node has yet to notice a move
             return
         self.slowest = max(self.slowest, time - self.disturbed)

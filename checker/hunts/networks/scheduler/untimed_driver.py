@@ -26,7 +26,7 @@ from .rounds import Rounds
 from .untimed_ending import UntimedEnding
 
 SLOW_SPEED = 0.02  # a slow slot is served this often, relative to a normal slot
-# The weights from which a walk picks that of a timeout. At 100, a message outlasts many retries.
+# Each walk draws its weight for timeouts from these. At 100, a message outlasts many retries.
 WALK_TIMERS = (0.1, 0.5, 0.5, 0.9, 100)
 RETRIES = 8  # scales the number of timeouts in a walk; each may start a flood of messages
 

@@ -216,9 +216,9 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return all next hops, so that the checker can see whether they eventually stop changing.
+    """Return all next hops, packed as a Violation, to check that they eventually stop changing.
 
-    The `Violation` only carries these values; nothing has failed.
+    The `Violation` only carries the values; it does not mean that anything has failed.
     """
     return Violation(
         "next hops stay as they are from some point on",

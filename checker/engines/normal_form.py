@@ -1,18 +1,18 @@
 """Define rewrites that map states which behave alike to one state, their *normal form*.
 
 A search then stores only normal forms. For example, states may differ only in the size of their
-sequence numbers. Whether a value can be rewritten depends on the whole state: a number can be
-lowered only if no other *slot* (state variable) holds the number below it.
+sequence numbers. Whether a value can be rewritten depends on the whole state: a 4 can become a 3
+only if no other *slot* (state variable) holds a 3.
 
-So each value has a set of *marks*, such as "holds the number 3". A `Rule` rewrites the values with
-certain marks, if no slot has certain other marks. A search then needs only each value's marks, and
-the memoized result of each rule on that value.
+So each value has a set of *marks*, such as "holds a 3". A `Rule` rewrites the values with certain
+marks, unless some slot has a mark that forbids it. A search thus needs only each value's marks and
+rewrites, which it can cache.
 
-A `Renumbering` is applied after the rules. It may forget how far apart two numbers are. A step that
-brings them closer then has several results: they are still far apart, or they no longer are.
+A `Renumbering` follows the rules. It may reduce the distance between two numbers to just "far
+apart". A step that brings them closer then has two results: still far apart, or no longer. So a
+step's successors are a list, `form.all(fire(model, step, state))`.
 
-The successors of a step are `form.all(fire(model, step, state))`. Whoever supplies the form must
-show that it preserves the steps and the properties.
+Whoever supplies a normal form must show that it preserves the steps and the properties.
 """
 
 from __future__ import annotations
@@ -49,8 +49,8 @@ class Renumbering(NamedTuple):
     # normal form. The numbers of a normal state map to themselves.
     forms: Callable[[frozenset[Any]], Sequence[Mapping[Any, Any]]]
     renumbered: Callable[[Slot, Any, Mapping[Any, Any]], Value]
-    # Called if a step changes some values, but a normal form of its result equals its source state.
-    # The arguments are the numbers in those values before and after the step.
+    # Called if renumbering undoes a step's changes, so that the step leads back to its source
+    # state. The arguments are the numbers in the changed values, before and after the step.
     on_return: Callable[[frozenset[Any], frozenset[Any]], None] = lambda old, new: None
     verify: Callable[[], None] = lambda: None  # is called often, and may raise to end the search
 
@@ -76,12 +76,11 @@ class NormalForm:
     marks: Callable[[Slot, Any], int] = lambda slot, value: 0
     load: Callable[[Slot, Any], int] = lambda slot, value: 0
     limit: int = 1  # a state is LOADED if the loads of its values add up to this
-    # The number of renamings of nodes under which states also count as one. `keys` gives a value's
-    # hash (Zobrist) key under each renaming, eight bytes each. It is not called if there is only
-    # the identity.
+    # For symmetry reduction: the number of node renamings under which states count as equal. If it
+    # exceeds 1, `keys` returns a value's eight-byte hash (Zobrist) key under each renaming.
     renamings: int = 1
     keys: Callable[[Slot, Any], bytes] = lambda slot, value: b""
-    renumbering: Renumbering | None = None  # it must not make a rule apply
+    renumbering: Renumbering | None = None  # no rule may apply to its results
 
     def all(self, state: State) -> list[State]:
         """Return a state's normal forms. This is the reference for the compiled search."""

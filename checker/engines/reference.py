@@ -153,7 +153,7 @@ class ReferenceSearch:
             self.fired[step] += state is not None
             target = PRUNED if state is None else self.visit(state, i, step)
             is_active = is_active or (target != i and self.is_node_step[step])
-            if target != i or not self.needs_effect[step]:  # else it does not count as enabled
+            if target != i or not self.needs_effect[step]:  # some steps count only with an effect
                 steps.append(step)
                 targets.append(target)
         self.record_edges(i, steps, targets, is_active)
@@ -202,7 +202,7 @@ class ReferenceSearch:
         return False
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
-        """Store the edges of state i, and check the state as quiescent unless `is_active`.
+        """Store the edges of state i. Unless `is_active`, also run the checks for quiescent states.
 
         `is_active` says that some node's step leads to another state.
         """
@@ -227,7 +227,7 @@ class ReferenceSearch:
         self.check_kinds(i, kinds)
 
     def check_inactive(self, i: int, steps: list[int]) -> None:
-        """Check the properties that apply only to quiescent states. No node's step changes state i.
+        """Check the properties of quiescent states in state i, which no node's step changes.
 
         `steps` are the steps that are enabled there.
         """
@@ -294,7 +294,7 @@ class ReferenceSearch:
             self.ids.clear()  # free memory for building the result
             self.lookout.finish(self)
             return replace(self.result(complete=False, interrupted=False), stopped=stopped)
-        except RebuildModel:  # save the counts: time may run out before the next search is as far
+        except RebuildModel:  # save the counts, in case the restarted search times out sooner
             self.context.findings.record(self.model, {}, self.counts())
             raise
         except StepFailed as failed:

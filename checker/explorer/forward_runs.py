@@ -1,10 +1,10 @@
-"""Define the interface through which a hunt runs special nodes, such as asyncio programs.
+"""Define how special nodes, such as asyncio programs, are run in a hunt.
 
-A *hunt* tests a protocol with random runs on many generated networks. Its own fast scheduler
-handles only plain nodes, so the `Runtime` of other nodes supplies a `ForwardRuns`.
+A *hunt* tests a protocol with random runs on many generated networks. Its scheduler handles only
+plain nodes, so other nodes must supply a `ForwardRuns` object that makes their runs.
 
-In the *natural run*, nothing goes wrong. A *deviation* is one departure from that run, such as a
-late reply or a crash.
+That object first makes the *natural run*, in which nothing goes wrong. Later runs add *deviations*,
+such as a late reply or a crash.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class ForwardReport:
     unfired_timer: int  # microseconds of the longest timer that never ended in the natural run
     warnings: tuple[CodedWarning, ...]
     caveats: Mapping[str, CodedWarning]  # by a key that is the same on every graph
-    hops: Mapping[CodedWarning, bool]  # each "no next hop seen" warning: is it refuted?
+    hops: Mapping[CodedWarning, bool]  # by warning of no next hop: whether one was seen
 
 
 class ForwardRuns(Protocol):

@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 from hypothesis.configuration import set_hypothesis_home_dir, storage_directory
 from hypothesis.database import ExampleDatabase
 
-# This offset is added to each range of integers, to avoid a bias. Hypothesis favours its built-in
-# constants and those in loaded modules, and none of them is near the offset.
+# Hypothesis favours integers that are among its own constants or those of loaded modules. Adding
+# this offset moves a range away from them, and so avoids that bias.
 DRAW_OFFSET = 1_700_000_000_000
 T = TypeVar("T")
 
@@ -47,9 +47,9 @@ def quiet_settings(
 def nestable_given(strategy: st.SearchStrategy[Any]) -> Callable[[Any], Callable[[], None]]:
     """Return `given(strategy)`, even if this is called inside a user's own Hypothesis test.
 
-    Hypothesis normally refuses nested tests, to avoid shrinking within shrinking. Our tests never
-    shrink. It detects nesting per thread, so the decorator is created on another thread. The
-    examples still run in this thread.
+    Hypothesis refuses nested tests to avoid shrinking within shrinking, but ours never shrink. Its
+    check is per thread, so the decorator is created on another thread. The examples still run in
+    this one.
     """
     if not currently_in_test_context():
         return given(strategy)

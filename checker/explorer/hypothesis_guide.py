@@ -1,16 +1,15 @@
 """Let Hypothesis steer the random runs with which a model is tested.
 
 Each Hypothesis example is a *plan* (`plans.py`): a list of digits that sets how likely each step
-is, and when faults happen. A plan serves a batch of runs. The first run follows it, and the others
-vary it. If the model has *measures* (numeric scores of a state), Hypothesis seeks plans that
-maximize them.
+is, and when faults happen. A plan is used for a batch of runs: unchanged for the first, and with
+random variations for the others. If the model has *measures* (numeric scores of a state),
+Hypothesis seeks plans that maximize them.
 
-Hypothesis does not draw single steps. One example costs it as much time as one to ten whole runs,
-and its examples resemble each other. So runs drawn step by step found far fewer violations than
-random runs.
+Letting Hypothesis draw each step found far fewer violations than random runs did: one example takes
+as long as one to ten whole runs, and the examples resemble each other.
 
-A simpler plan gives a different run, not a shorter one. So Hypothesis is never told of a failure,
-and `shrinking.py` shortens the run instead.
+Hypothesis is never told of a failure, since shrinking a plan would give a different run, not a
+shorter one. `shrinking.py` shortens the run instead.
 """
 
 from __future__ import annotations
@@ -72,7 +71,8 @@ def guided(
 @without_cache_folder()
 def draw_plans(use: Callable[[Sequence[int]], None], rng: Random, length: int, count: int) -> None:
     """Pass `count` plans of `length` digits to `use`, as the examples of one Hypothesis test."""
-    # Hypothesis's first example is all zeros. XOR it with a mask, or all seeds would share a plan.
+    # Hypothesis's first example is all zeros, whatever the seed. XOR with a random mask gives each
+    # seed its own first plan.
     mask = [rng.getrandbits(DIGIT_BITS) for _ in range(length)]
 
     # Draw only booleans. Before Hypothesis draws a number or bytes, it parses all local modules to

@@ -1,10 +1,9 @@
 """Speed up random runs by taking steps from caches, without calling the user's code.
 
-This is the inner loop of a run on ordinary (*live*) node objects. Its *executor* caches the effect
-of each handler call, and its *observer* caches the node states in which the properties passed. Soon
-nearly every step is in both caches. This loop takes those steps, and returns to its caller at any
-other. It draws the same random numbers as the caller would, so a seed gives the same run either
-way.
+A run on the user's own node objects has two caches. The *executor* stores the effect of each
+handler call, and the *observer* stores the node states in which the properties passed. Soon nearly
+every step is in both. The loop here takes such steps, and returns when it draws any other. It uses
+the same random numbers as its caller would, so a seed gives the same run with or without it.
 """
 
 from __future__ import annotations
@@ -58,9 +57,9 @@ def take_known_steps(
             argument = state[channel][0]
             after[channel] = state[channel][1:]
         value, appends, _ = node.reactions.get((index, id(argument), value.links), NO_REACTION)
-        # Leave an uncached step to the caller. Also leave a step that touches no channel, if a
-        # property applies to quiescent states: the step may change nothing, so this state may be
-        # quiescent.
+        # Leave an uncached step to the caller. Do the same with a step that touches no channel, if
+        # there are properties of quiescent states: the step may change nothing, and the caller may
+        # then have to check them.
         if value is None or (channel is None and not appends and observer.quiescent):
             return candidates, index
         after[slot] = value

@@ -139,7 +139,8 @@ class LazyGraph(StateGraph[StateNode]):
     def outcomes(self, node: StateNode, action: Case) -> Iterator[tuple[int, Row]]:
         """Yield the step and successor row of each outcome of one action. Raises HandlerRaised.
 
-        The same steps are dropped as in `choices`. No other action is evaluated.
+        Like `choices`, this omits steps that an exhaustive search would not follow. No other action
+        is evaluated.
         """
         for step, row in self.transitions(node, (action,)):
             if row is None or (self.model.steps[step].needs_effect and row == node.row):
@@ -234,7 +235,7 @@ class LazyGraph(StateGraph[StateNode]):
     def choices(self, node: StateNode) -> list[tuple[int, StateNode]]:
         """Return the transitions that an exhaustive search follows. Raises HandlerRaised.
 
-        Two kinds are dropped: steps that need an effect and have none, and steps that leave the
+        This omits `needs_effect` steps that change nothing, and steps whose target violates the
         state constraint.
         """
         if not self._may_drop:
@@ -246,7 +247,7 @@ class LazyGraph(StateGraph[StateNode]):
         ]
 
     def is_checked(self, prop: Property, node: StateNode) -> bool:
-        """Return whether the state alone can violate the property."""
+        """Return whether the property can be judged in this state, without a path or cycle."""
         match prop.kind:
             case PropertyKind.EVERY_STATE | PropertyKind.REACHABILITY:
                 return True

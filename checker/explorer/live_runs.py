@@ -1,14 +1,14 @@
 """Make random runs quickly, by calling handlers directly on the user's node objects.
 
 These are *live objects*, which handlers change in place. A step costs one handler call, or a lookup
-if that call has been made before. On the state graph, each step also costs a frozen copy of its
-node.
+if that call was made before. The alternative, a run on the state graph, also freezes a copy of the
+node in each step.
 
-But a live run lacks the *guards*, which verify that handlers are pure. So a live run that fails is
-*followed*: its steps are taken again on the graph, with the guards. Only what `SampledRun` finds
-there is reported. A few passing runs are followed too, as spot checks.
+But only the graph has the *guards*, which verify that handlers are pure. So a live run that fails
+is *followed*: its steps are taken again on the graph, and only a failure found there is reported. A
+few passing runs are followed too, as spot checks.
 
-If live objects suit a model badly, all its runs use the graph; see `Sampling` and `NeedsGraph`.
+If live objects are unsafe or slow for a model, its runs use the graph instead.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import ClassNodes
 
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
-# A spot check compares at most this many steps. To compare a state, a node is given all its earlier
-# inputs again, so the cost is quadratic in the length.
+# A spot check compares at most this many steps. Each comparison replays all of a node's earlier
+# inputs, so the cost is quadratic in the length.
 MAX_SPOT_CHECK_STEPS = 1000
 # Live runs are abandoned for the graph once their extra work exceeds one of these two limits.
 MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
@@ -67,10 +67,10 @@ class Sampling:
 
     @property
     def late_start_note(self) -> str:
-        """Return a warning that a sweep delays its random runs, or "" if none is needed.
+        """Return a warning that random runs start late in a sweep, or "" if none is needed.
 
-        A sweep (a series of checks) begins random runs only after an exhaustive search has reached
-        its state limit. The text may use `{max_states}` for that limit.
+        A sweep (a series of checks) starts them only after an exhaustive search has reached its
+        state limit. The text may use `{max_states}` for that limit.
         """
         return ""
 
@@ -108,7 +108,7 @@ class Sampling:
     def can_keep_models(self, system: BuildableNetwork) -> bool:
         """Return whether a compiled model can be kept and reused for other runs.
 
-        It can if a single step causes each rebuild of the model, whatever has run before that step.
+        It can if whether a step forces a rebuild of the model does not depend on earlier runs.
         """
         return not system.merges_dicts  # merging dict orders depends on all calls so far
 
@@ -164,8 +164,8 @@ def fails_to_start(model: Model) -> bool:
 def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bool:
     """Return whether the handlers can safely run on live objects, without the guards.
 
-    They must also not depend on the iteration order of a set. Only the graph tries the other
-    orders, and gives the same runs under every hash seed.
+    They cannot if they depend on a set's iteration order: only the graph tries other orders, and
+    gives the same runs under every hash seed.
     """
     shared = classes.guards.shared
     traits = shared.traits.with_served_clocks() if serves_clocks else shared.traits
@@ -373,10 +373,10 @@ class PlainRuns(LiveRuns):
         return make_lockstep(self.builder, self.executor, self.sampler.graph)
 
     def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
-        """Record the failures of a live run that the graph did not confirm.
+        """Record the failures of a live run that the graph did not confirm, as disagreements.
 
-        Two causes in the user's code are ruled out first: a changed global, and a property that
-        changes its arguments.
+        First rule out that the user's code caused them, by changing a global or a property's
+        arguments.
         """
         self.builder.verify()  # a handler that changes a global is refused
         # A property may have changed the objects that it was given. So run again with an executor

@@ -1,9 +1,9 @@
 """Check a model's properties on one execution of any length, state by state.
 
-Simulations and the validation of logs use this. It applies the rules of
-`checker/core/traces/violations.py` without keeping the execution. A `leads_to` property requires
-that whenever its premise holds, its goal holds then or later. So for each, the monitor remembers
-one state whose premise still awaits the goal. It needs nothing else of the past.
+Simulations and the validation of logs use this, so the execution is not stored. Only a `leads_to`
+property needs the past: it requires that whenever its premise holds, its goal holds then or later.
+For each, the monitor remembers one state whose premise still awaits the goal. The verdicts follow
+the rules of `checker/core/traces/violations.py`.
 """
 
 from __future__ import annotations
@@ -131,8 +131,8 @@ def final_cycle(graph: LazyGraph, node: StateNode) -> tuple[int, ...] | None:
         ]
     except HandlerRaised:
         return None  # a step that raises does not lead back
-    # A step constraint cut a fair step from the search. The real system could still take it and
-    # move on.
+    # The run is not stuck if a step constraint has pruned a fair step: the real system could still
+    # take that step.
     if any(graph.model.steps[s].kind.is_fair for s in graph.pruned(node)):
         return None
     return tuple(s for s, _ in fair) if all(to.row == node.row for _, to in fair) else None

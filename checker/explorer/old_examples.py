@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from .live_runs import LiveRuns
 
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
-# A run on live (ordinary, mutable) node objects is stored as WEIGHT_BITS bytes of 0 or 1, and then
-# its seed. Three of these bits select a step's weight. After the last bit, reading starts again.
+# A run on the user's own node objects is stored as this many bits, one per byte, and then its seed.
+# Each step's weight uses three of the bits, which are reused cyclically.
 WEIGHT_BITS = 67
 WEIGHTS_BY_BITS = (1, 1, 4, 4, 16, 64, 0, 0)
 SEED_BYTES = 8
@@ -124,7 +124,8 @@ def draw_run(draw: st.DrawFn, sampler: Sampler) -> SampledRun:
     )
     groups = weight_groups(model, partial(draw_item, draw))
     by_step = LazyWeights(groups, partial(draw_item, draw, WEIGHTS))
-    # A model that is never rebuilt has all its weights drawn first, unless there is only one.
+    # Keep the old order of draws: a model without handlers draws all weights up front, and none if
+    # it has only one group of steps.
     if not model.semantics.runs_handlers:
         kinds = dict.fromkeys(groups)
         by_step.by_group = {kind: by_step.draw() if len(kinds) > 1 else 1 for kind in kinds}

@@ -96,13 +96,13 @@ class SampledRun:
     def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
         """Take a random step, and return whether any was enabled.
 
-        Steps are drawn until one is enabled, and only the drawn steps are evaluated. That gives
-        each enabled step the same probability as if all had been evaluated first.
+        Steps are drawn until one is enabled. The probabilities are the same as if all steps had
+        been evaluated first.
 
-        An *action*, such as a handler call, has one step for each outcome. The draw includes its
-        first step, and the later steps that this search has seen enabled. `later_outcomes` maps
-        each of these to the first step. Drawing from all steps would make a run change when a
-        rebuild of the model adds steps, which could lose a violation.
+        A handler call has one step for each outcome. The draw includes the first, and the later
+        ones that this search has seen enabled. `later_outcomes` maps those to the first. If all
+        steps were included, rebuilding the model with more steps would change the run, and could
+        lose a violation.
         """
         graph = self.graph
         node = self.node
@@ -161,8 +161,8 @@ class SampledRun:
     def close_cycle(self, loop: int) -> None:
         """Record the liveness properties that fail if `steps[loop:]` repeat forever.
 
-        No state need have recurred. The caller must know that the steps can repeat
-        (`Model.can_repeat`).
+        This does not check that the run has returned to an earlier state. The caller must know that
+        the steps can repeat (`Model.can_repeat`).
         """
         for index, prop in self._liveness:
             violations = find_violations(self.graph, prop, self.steps, self.nodes, loop)
@@ -276,7 +276,8 @@ class RunLedger:
         # Property names by index, including the built-in no_exception.
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.pending = set(self.names)  # indices of the properties without a trace so far
-        # With reachability goals alone, the whole budget goes into looking for exceptions.
+        # Whether the search may end early. With only reachability goals, it spends its whole budget
+        # looking for exceptions.
         self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
         self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
         # The runs so far, their total number of steps, and the length of the longest.
@@ -319,8 +320,8 @@ class RunLedger:
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
-        # A suspected hang that needs no fault or unusual delay (deviation) stops the search as a
-        # counterexample would. It would recur in most later runs, and make each very long.
+        # Treat a suspected hang as a counterexample here, if it needs no fault or unusual delay. It
+        # would recur in most later runs, and make each very long.
         hangs = {name for name, suspicion in self.suspicions.items() if suspicion.deviations == ()}
         hangs.discard(NO_EXCEPTION)  # a task that died of an exception makes no run longer
         if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):
@@ -342,8 +343,8 @@ class RunLedger:
         if self.seconds_left <= 0:
             raise StopSampling
         is_due = monotonic() >= self._next_report
-        # Publish findings only when needed: it reads the processor time, which can take longer than
-        # a run.
+        # Publish findings only when needed. Publishing reads the processor time, which can take
+        # longer than a run.
         if is_due or self._has_news:
             self._has_news = False
             self.catching(self.findings.publish)

@@ -92,9 +92,7 @@ def search_with(
     progress: Callable[[SamplingProgress], None] | None = None,
     on_violation: ViolationListener | None = None,
 ) -> Result:
-    """Sample runs with a prepared `builder`. `graph_of` may supply each search's empty state
-    graph.
-    """
+    """Sample runs with a prepared `builder`. `graph_of` may supply an empty graph per model."""
     refinement = Refinement(builder)
     announcer = None
     if on_violation is not None:
@@ -143,7 +141,7 @@ def search_with(
 
 
 def decisive_properties(system: System, model: Model) -> frozenset[str]:
-    """Return the required or selected properties, except goals. Violating any fails the search."""
+    """Return the properties whose violation fails the search: required or selected, no goals."""
     names = [prop.name for prop in model.properties if prop.kind is not PropertyKind.REACHABILITY]
     required = [name for name in names if system.is_required(name) or name in system.selected]
     return frozenset([*required, NO_EXCEPTION])
@@ -200,7 +198,7 @@ def search_model(
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            # Shrinking may turn a path that needs rounded durations into a real violation.
+            # Always shrink a path that only rounded durations allow: the result may be real.
             if name not in ending.shrunk and (options.shrinks or not is_real(found)):
                 publish()
                 with confirming(), hurry_when(is_late):

@@ -217,7 +217,8 @@ class _Shrinker:
             for other in others:
                 if any(
                     self.accept_if_shorter([*best.steps[:position], other, *best.steps[rest:]])
-                    # Resuming at `position` inserts `other`; one step later, it substitutes it.
+                    # Resuming the old steps at `position` inserts `other`. Resuming one later
+                    # replaces a step.
                     for rest in (position, position + 1)
                 ):
                     return True
@@ -263,7 +264,7 @@ class _Shrinker:
                 self.graph.successors(node)  # raises HandlerRaised if a step from `node` fails
             return self.property_index in self.graph.violations(node, before)
         except (HandlerRaised, RebuildModel) as error:
-            # A state that needs a rebuilt model is not worth a restart, and counts as passing.
+            # If the model would need a rebuild instead, save that cost and report no violation.
             return isinstance(error, HandlerRaised)
 
     def _successors(self, node: StateNode) -> list[tuple[int, StateNode]]:

@@ -18,7 +18,8 @@ NEVER = sys.maxsize  # the end of a run's last period
 class LazyWeights(dict[int, float]):
     """One run's weights by step. A group of steps shares a weight, which is drawn on first use.
 
-    So a run stays the same when a rebuild of the model adds steps that the run never meets.
+    Unused steps thus consume no random numbers, so adding them to the model does not change the
+    run.
     """
 
     def __init__(self, groups: Sequence[Hashable], draw: Callable[[], float]) -> None:

@@ -32,7 +32,8 @@ def draw_graph(sizes: range, rng: Random) -> Graph:
     shortcuts = rng.choice((0, 0, 1, 1, 2, 1 + size // 4))
     for _ in range(shortcuts):
         graph.add_edge(*rng.sample(range(size), 2))
-    # Models give roles by name, as in `min(graph)`, so the names must not follow the shape.
+    # Shuffle the names. Otherwise a role chosen by name, as in `min(graph)`, would always have the
+    # same place in the shape.
     names = rng.sample(node_names(size), size)
     return named(graph, dict(enumerate(names)))
 
@@ -98,7 +99,7 @@ def unit_disk(size: int, rng: Random) -> nx.Graph[int]:
     )
 
 
-# Trees come twice, since they vary the most.
+# Trees are listed twice, since they vary the most.
 SHAPES: tuple[Callable[[int, Random], nx.Graph[int]], ...] = (
     tree,
     tree,

@@ -1,8 +1,8 @@
 """Propose smaller versions of a network graph, for shrinking a failing run.
 
-Each edit yields candidate graphs. It calls `current()` again for each candidate, since the caller
-may have adopted the previous candidate. With a `topology` (the user's own graph), the nodes keep
-their names, and no link is invented.
+Each edit, such as `deletions`, yields candidate graphs. The caller may adopt a candidate at any
+time, so the edit asks `current()` for the latest graph before making the next. If the user gave a
+graph (`topology`), the nodes keep their names, and no link is invented.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Find the nodes of a user's graph that the model's code names, as in `ROOT = "oslo"`.
 
-Shrinking a failure must keep these nodes, since even a correct protocol fails without its root.
-Running the model cannot tell that failure from the real bug, so this module reads the model's
-constants instead. A wrong answer changes only how far a failure is shrunk, and never a verdict.
+Shrinking a failure deletes nodes, but must keep these: even a correct protocol fails without its
+root, and that failure can look just like the real bug. So this module looks for node names among
+the model's constants. A wrong answer changes only how far a failure is shrunk, never a verdict.
 """
 
 from __future__ import annotations

@@ -75,7 +75,7 @@ class Topology:
         return nx.number_connected_components(editable(graph)) == len(components)
 
     def draw(self, sizes: range, rng: Random) -> Graph:
-        """Grow a random part. The required nodes and the paths between them may make it larger."""
+        """Return a random part. Its required nodes and their paths may make it exceed `sizes`."""
         graph = self.graph
         if self.is_fixed or sizes[0] >= len(graph):
             return graph

@@ -1,8 +1,8 @@
 """Turn the short stored cause of a failure into a sentence for the user.
 
-The stored text "converged after link-down" reads as a success, so it is shown as "converged is
-violated after a link failure". Stored texts are a released format, and are all that the `report`
-command has. So the sentence is made by parsing them.
+For example, "converged after link-down" sounds like a success, so it is shown as "converged is
+violated after a link failure". This module has to parse the stored text: its format is fixed by
+earlier releases, and the `report` command has no other data.
 """
 
 from __future__ import annotations

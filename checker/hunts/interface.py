@@ -41,8 +41,8 @@ class Failure:
 
     property: str
     violation: Violation
-    # True if the network was still busy when the run ended. Only a fair cycle would prove a
-    # violation.
+    # True if the failure is only suspected: the network was still busy when the run ended, but no
+    # fair cycle proved that it stays so.
     is_suspected: bool = False
 
     def kind(self) -> tuple[str, str]:
@@ -56,7 +56,8 @@ class HuntRun(ABC):
 
     # One failure for each property that the run violates.
     failures: tuple[Failure, ...] = field(default=(), kw_only=True)
-    # Set by `shrink` if it has only reduced how often a long run repeats one move.
+    # The number of repeats of one move at which the run begins to fail. `shrink` sets it if it has
+    # only reduced that number.
     threshold: Threshold | None = field(default=None, kw_only=True)
 
     @property
@@ -66,7 +67,7 @@ class HuntRun(ABC):
 
     @property
     def failure(self) -> Failure | None:
-        """The *leading* failure, for which the run is shrunk and given a cause."""
+        """The first (*leading*) failure. Shrinking preserves it, and the cause describes it."""
         return self.failures[0] if self.failures else None
 
     def led_by(self, name: str) -> Self:
@@ -207,9 +208,7 @@ class SeedHunter(ABC, Generic[R, F]):
 
     @abstractmethod
     def run(self, seed: int) -> R:
-        """Return a seed's run, which ends when the network has settled or at the first
-        violation.
-        """
+        """Return a seed's run. It ends at the first violation, or once the network has settled."""
 
     @abstractmethod
     def shrink(self, run: R) -> R:

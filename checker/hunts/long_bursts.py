@@ -1,9 +1,9 @@
 """Choose which random runs repeat one action about a thousand times, and when they stop.
 
-Such a *long burst* overflows a real queue, whose limit is often near a thousand. It costs as much
-as a hundred usual runs. So there is one long burst for each *pattern* of repetition (such as
-publishing while a peer is away), not for each limit in the user's code. A burst ends early if no
-node grows and no known limit lies ahead.
+Real queues often hold about a thousand items, so it takes such a *long burst* to overflow one. A
+long burst costs as much as a hundred usual runs. So only one is made for each *pattern* of
+repetition, such as publishing while a peer is away. It ends early if no node's data is still
+growing, and it has passed every known size limit in the user's code.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from .bursts import USUAL_LIMITS, longest_burst
 LENGTH = MAX_LONG_LIMIT + 2  # `len(queue) > LIMIT` lets one more in
 # One seed for each pattern. All are among the first 20, and none is used by `bursts.py`.
 SEEDS = 3, 8, 11, 13, 16, 18
-# `SEEDS` repeat with one of these periods, since `--seed` may skip the low seeds. The short period
-# applies if the code has a large limit. The long one fits once into the default number of runs.
-# Both are prime, to avoid coinciding with other special runs.
+# Long bursts recur periodically, since `--seed` may skip the low `SEEDS`. The short period applies
+# if the code has a large limit. The long one fits once into the default number of runs. Both are
+# prime, to avoid coinciding with other special runs.
 PERIOD = 199
 PERIOD_WITHOUT_LIMITS = 1_999
 STEPS_PER_REPEAT = 20  # on average; a burst that takes more is cut short
@@ -38,7 +38,7 @@ LAST_GAP = 2
 def long_limits(limits: Iterable[Limit]) -> list[int]:
     """Return the values of the limits that only a long burst passes, in ascending order.
 
-    A constant that bounds nothing is left out, since it is mostly a port, a size or a time.
+    Constants not used as bounds are left out, since most are ports, sizes or times.
     """
     values = {limit.value for limit in limits if limit.is_bound}
     return sorted(value for value in values if MAX_LIMIT < value <= MAX_LONG_LIMIT)
@@ -60,9 +60,7 @@ def is_long(repeats: int) -> bool:
 
 
 class Repeats:
-    """An iterator over a long burst's repeats. It stops early if no node grows and no limit is
-    ahead.
-    """
+    """Counts a long burst's repeats. It stops early if no node grows and no limit is ahead."""
 
     def __init__(
         self,
@@ -70,8 +68,10 @@ class Repeats:
         grown: Callable[[Growth], Sequence[str]],
         is_late: Callable[[], bool] = never,
     ) -> None:
-        """Prepare the count. `grown` measures the nodes with the given `Growth`, and returns the
-        attributes whose size is new. `is_late` tells whether the burst has used up its steps.
+        """Set up the iterator.
+
+        `grown` measures the nodes, and returns the attributes that have reached a new size.
+        `is_late` tells whether the burst has used up its steps.
         """
         self.needed = min(max(map(longest_burst, long_limits(limits)), default=0), LENGTH)
         self.grown = grown
@@ -114,10 +114,11 @@ def find_threshold(
     burst fails too, since the usual shrinkers then do better. An interrupt ends the search early.
     """
     short = USUAL_LIMITS[-1]
-    # The answer mostly lies next to a limit, so a few guesses spare the ten tries of a bisection.
+    # The threshold is usually next to a limit, so try those lengths first. Bisection would take ten
+    # tries.
     values = [*long_limits(limits)[::-1], *ROUND_LIMITS]
     guesses = [value + more for value in values for more in (1, 0, -1, 2)]
-    if repeats < LENGTH:  # the failure has probably ended the burst
+    if repeats < LENGTH:  # it probably ended at its first failing repeat
         guesses.insert(0, repeats - 1)
     guesses.insert(0, short)
     passing = 0

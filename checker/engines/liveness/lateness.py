@@ -1,16 +1,16 @@
 """Find the states in which a timed model can be after a deadline has passed.
 
 A property may have to hold within a deadline after the last *disturbance*: a step for which the
-model sets no time, such as a move or a fault. Time passes only in *tick* steps, and no state
-records the time since a disturbance.
+model sets no time, such as a move or a fault. Time passes in *tick* steps, but no state records the
+time since a disturbance.
 
-Every state is reachable, so every path without a disturbance is the end of some execution. A state
-can thus be *overdue* exactly if the longest such path into it takes more time than the deadline.
-One pass in topological order finds these times, however long the deadline is.
+So that time is computed from the graph. A state can be *overdue* exactly if some path into it has
+no disturbance and takes longer than the deadline. The path may start anywhere, since every state is
+reachable. One pass in topological order finds the longest such path into each state.
 
-The deadline need not be a multiple of the tick. All the model's time bounds are inclusive and whole
-ticks, so the longest real time is a whole number of ticks too. Rounding the bounds outwards to a
-coarser tick (*widening*) can only make that time longer.
+The deadline need not be a multiple of the tick. The model's time bounds are inclusive and whole
+ticks, so the longest path also takes whole ticks in continuous time. Rounding the bounds outwards
+to a coarser tick can only make it longer.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ class UndisturbedPaths:
 
     @cached_property
     def longest(self) -> Sequence[float]:
-        """For each state, the microseconds of the longest undisturbed path that ends there.
+        """For each state, the duration in microseconds of the longest undisturbed path into it.
 
         The value is infinite if such a path can go round a cycle that takes time.
         """
@@ -95,7 +95,7 @@ class UndisturbedPaths:
             for state in scc:
                 leaders[state] = leader
         longest = array("d", [0]) * self.count
-        unseen = array("i", [0]) * self.count  # by leader, the edges that enter its SCC
+        unseen = array("i", [0]) * self.count  # the number of edges into each leader's SCC
         for state in states:
             for _, target, time in self.edges(state):
                 if leaders[target] != leaders[state]:
@@ -116,9 +116,10 @@ class UndisturbedPaths:
         return longest
 
     def overdue(self, deadline: int) -> Iterator[int]:
-        """Yield the overdue states, except those in which a fair disturbance is enabled.
+        """Yield the states that can be overdue, unless a disturbance must follow.
 
-        Fairness requires such a disturbance to happen, and the deadline then starts again.
+        A disturbance must follow if it is enabled and subject to fairness. It restarts the
+        deadline.
         """
         steps = enumerate(self.model.steps)
         owed = {index for index, step in steps if self.disturbs[index] and step.kind.is_fair}

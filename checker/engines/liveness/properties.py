@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 States: TypeAlias = Any  # a set or a boolean array; both support &, | and ^
 Path: TypeAlias = tuple[int, tuple[int, ...]]  # an initial state's index, and steps
-# The length of the path to each state, and a function that returns its previous state and step.
+# A pair: each state's distance, and a function from a state to its previous state and step.
 ShortestPaths: TypeAlias = tuple[Sequence[int], Callable[[int], tuple[int, int]]]
 UNREACHED = 1 << 62
 FIRST_BLOCK_STATES = 256  # the number of states that `is_satisfiable` tries first
@@ -113,7 +113,7 @@ class LivenessResult:
     """What the liveness checks of one graph have found, by the name of the property."""
 
     counterexamples: dict[str, Counterexample] = field(default_factory=dict)
-    lower_bounds: dict[str, float] = field(default_factory=dict)  # on any counterexample's length
+    lower_bounds: dict[str, float] = field(default_factory=dict)  # no counterexample is shorter
     vacuous: set[str] = field(default_factory=set)  # "P leads to Q" properties whose P never holds
     has_fair_execution: bool = True
 
@@ -172,8 +172,8 @@ def check_liveness(
             result.lower_bounds[prop.name] = refutation.lower_bound
             findings.record(graph.model, {prop.name: refutation.best})
             findings.publish()
-    # If the state constraint cuts every fair execution short, no execution is left that could
-    # violate the properties. They then hold only vacuously.
+    # If the state constraint cuts every fair execution short, the properties hold only vacuously:
+    # no execution is left to violate them.
     if is_constrained and not result.counterexamples and not graph.members(graph.terminal):
         result.has_fair_execution = bool(graph.fair_region(graph.states, graph.states).sccs)
     return result
@@ -222,7 +222,8 @@ class Refutation:
         graph = self.graph
         active = graph.states ^ graph.terminal  # `^` removes the terminal states
         region = graph.fair_region(graph.states, active, internal=True)
-        # Under partial-order reduction, a state's depth need not grow with its id.
+        # The lasso search needs the nearest states first. Under partial-order reduction, ids may
+        # not be in order of depth, so sort by depth.
         if graph.model.semantics.declares_independence:
             region = region.sorted_by(graph.depth)
         self.add_lasso(region, active)
@@ -263,10 +264,11 @@ class Refutation:
         return self
 
     def cannot_rest(self, prop: Property) -> None:
-        """Look for a *trap*: a fair SCC that no step leaves, in which the network cannot rest.
+        """Look for a counterexample in which the network can never come to rest again.
 
-        Rest is the moment that `on_rest` waits for: nothing is pending, and non-periodic timers
-        have stopped. If `prop.traps` confirms the trap, a lasso into it is the counterexample.
+        Rest is what `on_rest` waits for: nothing is pending, and non-periodic timers have stopped.
+        The counterexample is a lasso into a *trap*: a fair SCC that no step leaves, and that
+        `prop.traps` confirms.
         """
         graph = self.graph
         model = graph.model
@@ -350,8 +352,9 @@ class Refutation:
         def pending(state: int) -> frozenset[int]:
             """Return the fairness classes (groups of steps) that are enabled in a state.
 
-            The artificial class VISIT is enabled in every state but the `wanted` ones, and is never
-            taken. A fair cycle must take or disable each class, so it must visit a wanted state.
+            A fair cycle must take a step of each class, or visit a state that disables the class.
+            The artificial class VISIT has no steps, and only `wanted` states disable it. That
+            forces the cycle through a wanted state.
             """
             classes = region.pending(state)
             return classes if graph.contains(wanted, state) else classes | {VISIT}
@@ -373,7 +376,10 @@ class Refutation:
 
 
 class Stems:
-    """Shortest paths, shorter than `bound`, that pass one of `sources` and then stay in `among`."""
+    """The shortest paths from an initial state that visit `sources`, and then stay in `among`.
+
+    Paths of `bound` or more steps are left out.
+    """
 
     def __init__(self, graph: ExploredGraph, sources: States, among: States, bound: int) -> None:
         self.graph = graph
@@ -395,7 +401,7 @@ class Stems:
 def finite_counterexample(
     path: Path, state: State, predicates: Iterable[Predicate]
 ) -> Counterexample:
-    """Return `path` with the violation of the first predicate that is false in its last `state`."""
+    """Return `path` as a counterexample to the first predicate that fails in its last `state`."""
     violations = (p.check(tuple(state[slot] for slot in p.reads)) for p in predicates)
     # If no predicate is false, the failure is that the run ends. The None means "no cycle".
     default = Violation("the run ends here", describes_failure=True)

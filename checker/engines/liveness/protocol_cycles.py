@@ -12,14 +12,14 @@ from .sccs import cyclic_sccs
 
 
 def count_cycles(search: Search) -> tuple[list[int], int, int]:
-    """Find the strongly connected components (SCCs) of the steps that nodes take.
+    """Classify the strongly connected components (SCCs) that the nodes' own steps form.
 
-    A *move* is a step of the environment. An SCC *starves* a slot (state variable) if the slot has
-    pending work in all its states, and none of its steps processes (*serves*) that work. Returns:
+    A *move* is a step of the environment. An SCC is unfair if a slot (state variable) has pending
+    work in all its states, and none of its steps processes (*serves*) that work. Returns:
 
-    * the states on cycles of node steps where no move remains;
-    * `unfair_cycles`, the number of SCCs that starve a slot when no move remains;
-    * `waiting_cycles`, the number that starve no slot, while moves remain but all are disabled.
+    * the states of the SCCs in which no move remains;
+    * `unfair_cycles`, the number of those SCCs that are unfair;
+    * `waiting_cycles`, the number of fair SCCs in which moves remain, but none is enabled.
     """
     edges = search.graph.edges
     steps = search.model.steps
@@ -38,7 +38,7 @@ def count_cycles(search: Search) -> tuple[list[int], int, int]:
         always_busy = frozenset.intersection(*map(search.busy, scc))
         # Fairness does not require that the `unfair_slots` are ever served.
         starved = always_busy - served - search.model.unfair_slots
-        if spent[min(scc)]:  # all states of an SCC agree on this
+        if spent[min(scc)]:  # the same in all states of an SCC
             on_final_cycles += scc
             unfair_cycles += bool(starved)
         elif not starved:

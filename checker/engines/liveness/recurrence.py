@@ -46,8 +46,8 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
                 if before is not None and search.quiescent[state]:
                     yield Counterexample(*search.path(state), None, before)
                 continue
-            # STABILIZATION: the predicates report what they observe as a Violation. It must be the
-            # same at both ends of each edge inside an SCC.
+            # For STABILIZATION, a predicate's Violation is no failure, but holds the value
+            # observed. The property fails if that value changes along an edge inside an SCC.
             for step, target in edges(state):
                 after = evaluate(prop, target) if target in scc_of[state] else None
                 if after and after != before:

@@ -1,8 +1,8 @@
-"""Describe the parts of a state graph in which `lasso.py` looks for a liveness counterexample.
+"""Define the types with which all engines tell `lasso.py` where to seek a liveness violation.
 
-These are the strongly connected components (SCCs) that have a fair cycle. The Python engines and
-the compiled engine both present them through the types here. A *fairness class* is a group of
-steps, one of which a fair cycle must take if the class stays enabled.
+A violation needs a fair cycle, so the search covers only the strongly connected components (SCCs)
+that have one. A *fairness class* is a group of steps. If a class is enabled all along a cycle, the
+cycle is fair only if it takes a step of that class.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ class Edge(NamedTuple):
     step: int
     target: int
     taken: int | None = None  # the fairness class of the step, if it is a fair step
-    lost: int | None = None  # the class that a cycle with this edge must also take
+    lost: int | None = None  # if the step loses a message: the class that delivers it
 
 
 class Goal(NamedTuple):
-    """What the next segment of a fair cycle must achieve, while that cycle is being built.
+    """What the next segment of a fair cycle must achieve, while the cycle is being built.
 
-    The segment must take or disable a class in `pending`, or take a class in `lost`. If both are
-    empty, it must return to `end`, where the cycle began. A class in `pending` has been enabled in
-    every state so far, and never taken. A class in `lost` delivers a message that the cycle has
-    lost.
+    `pending` holds the classes that have been enabled in every state so far, but never taken.
+    `lost` holds the classes that deliver a message which the cycle has lost. The segment must take
+    a class from either set, or disable a pending class. If both sets are empty, it must return to
+    `end`, where the cycle began.
     """
 
     pending: frozenset[int]  # classes to take or to disable
@@ -57,7 +57,7 @@ class FairRegion:
     edges: Callable[[int], Sequence[Edge]]  # a state's edges within its SCC
     pending: Callable[[int], frozenset[int]]  # the classes that are enabled in a state
     vectorized_path: Callable[[int, Goal, Any], tuple[Edge, ...]] | None = None  # takes `wanted`
-    wanted: Any = None  # the states in which VISIT is not pending
+    wanted: Any = None  # the cycle must visit one of these states
 
     def sorted_by(self, distance: Callable[[int], int]) -> FairRegion:
         """Return the region with the nearest states of each SCC first."""

@@ -5,12 +5,11 @@ It finds the same states in the same order as the plain search in `checker/engin
 state is a *row*, with one value id per *slot* (state variable). Three things save time:
 
 * Each step's results are cached in the tables of `memo_tables.py`.
-* A new state is checked only by the predicates that read a slot which the last step may have
-  changed. Its parent has passed the other predicates.
-* If the extension is built, the inner loop is native.
+* A predicate is checked in a new state only if the last step may have changed a slot that it reads.
+* The inner loop runs as native code, if the extension is built.
 
-At a *milestone*, a given number of states, a callback decides whether the search goes on. If not,
-it *hands over* to the partial-order reduction or the compiled engine.
+At given numbers of states (*milestones*), a callback may stop this search and *hand over* to a
+search with partial-order reduction, or to the compiled engine.
 """
 
 from __future__ import annotations
@@ -85,7 +84,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         first: bool,
         context: SearchContext = NO_CONTEXT,
     ) -> None:
-        """Set up the search. With `first`, it stops once a trace decides the check's outcome."""
+        """Set up the search. With `first`, it stops at a violation that decides the whole check."""
         MemoTables.__init__(self, model)
         self.predicates = PredicateMemos(self.values)
         self.context = context
@@ -166,7 +165,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 
         Raises StepFailed.
         """
-        # The loop returns only the edges of the last state that it expands.
+        # The inner loop can expand many states, but returns only the last one's edges. So give it a
+        # single state if all edges are needed.
         needs_all_edges = self.keeps_edges or self.admissions.awaited
         self.current_step = -1  # the loop sets it if the exception is a step's
         try:
@@ -190,8 +190,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """Discover the successors of state i, and return its edges.
 
         `SearchLoop` in `native/memoized.pxi` is a native copy of this method and `discover`, and
-        must change with them. Only that copy uses `end`. It goes on to the next state before `end`
-        as long as all lookups hit and a node step changes the state.
+        must change with them. Only that copy uses `end`: it also expands later states before `end`,
+        until a cache misses or no node's step changes a state.
         """
         self.current_state = i
         fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
@@ -205,7 +205,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             else:
                 fired[step] += 1
                 if (target := lookup(after)) == i:
-                    # A self-loop. A step that needs an effect does not count as enabled here.
+                    # The step has changed nothing. With `needs_effect`, it then counts as disabled.
                     if not self.needs_effect[step]:
                         steps.append(step)
                         targets.append(i)
@@ -276,9 +276,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
             self.index_invariants()
 
     def reference_error(self, step: Step, row: Row, cause: Exception) -> Exception:
-        """Rerun a failed step without caches, and return its exception, or `cause` if it has
-        none.
-        """
+        """Rerun a failed step without caches. Return what it raises then, or else `cause`."""
         try:
             fire(self.model, step, self.state(row))
         except Exception as raised:
@@ -320,7 +318,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
 def task(model: Model, context: SearchContext) -> tuple[object, ...]:
     """Return a key for a search's initial states, properties, constraints and symmetry.
 
-    Rebuilding the model with more steps keeps the key, so the search can then be resumed.
+    A search can be resumed on a rebuilt model only if the key is the same. Adding steps does not
+    change it.
     """
     parts = (*model.properties, *model.constraints, context.symmetry)
     return model.initial_states, *map(id, parts)

@@ -1,16 +1,16 @@
 """Compute the successors of states in pure Python, running each step once per distinct input.
 
 A state is a *row*, with one value id per *slot* (state variable). An *action* is a group of steps,
-one for each outcome of a handler. Its *footprint* is the set of slots that it accesses. Actions are
-indexed by their *trigger*, the slot whose value alone can disable them. So an empty channel costs
-one lookup, however many steps receive from it.
+one for each outcome of a handler call. Its *footprint* is the set of slots that it accesses.
 
-Finding a row's successors takes three lookups, each filled on its first miss:
+Finding a row's successors takes three lookups, each in a table that is filled on demand:
 
-1. The trigger's value gives the *cases*: the actions that it may enable, with their footprints.
-2. The values that a case reads give its *reactions*: the effect of each outcome.
-3. A reaction lists new value ids. For each slot that it appends to, it has a map from old id to
-   new.
+1. Which actions may be enabled? Actions are indexed by a *trigger*, a slot that alone can disable
+   them, such as their input channel. So one lookup rules out all actions of an empty channel. Each
+   remaining action, with its footprint, is a *case*.
+2. What does a case do? The values that it reads select its *reactions*: the writes and appends of
+   each outcome.
+3. What does an append give? A table maps the slot's old value id to the new one.
 
 An exception raised while filling a table is postponed (`reraise`) until the search reaches its
 step. Steps then fail in the same order as in the unoptimized reference search.
@@ -112,9 +112,9 @@ class MemoizedAction:
         return self.step.footprint.takes
 
 
-# A `Case` is an action for one value of its trigger. Its items are the action, whether it has
-# further conditions, its footprint, the key function and table of its reactions, its input channel,
-# and the id of that channel without its first message.
+# A `Case` is an action, prepared for one value of its trigger: (action, whether it has further
+# conditions, footprint, key function, table of reactions, input channel, id of that channel without
+# its first message).
 Case = tuple[
     MemoizedAction, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int
 ]
@@ -177,9 +177,9 @@ class MemoTables(Translation):
         self.append_results: dict[tuple[Slot, str], AppendCache] = {}
         # (action, accessed slots) -> identity of the received message -> table of reactions.
         self.reactions: dict[Hashable, dict[str, Reactions]] = {}
-        # (`id` of a table of reactions, key) -> the effects of all outcomes, if one is permanently
-        # disabled. Reactions omit disabled outcomes, but the compiled engine's partial-order
-        # reduction needs that fact.
+        # The effects of all outcomes, by (`id` of a table of reactions, key). They are kept only if
+        # an outcome is permanently disabled: the compiled engine's partial-order reduction must
+        # know that, and reactions omit disabled outcomes.
         self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
         # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
         self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
@@ -357,18 +357,19 @@ class MemoTables(Translation):
             return None
         if action.budget is not None:
             slot, remaining = action.budget
-            # None means that the budget is too small. A budget that is not the trigger is tested
-            # later, for each row.
+            # Skip the action if its trigger is a budget that is too small (None). Any other budget
+            # is tested later, for each row.
             if slot == action.trigger and remaining[value_id] is None:
                 return None
         takes = footprint.takes
-        # The channel's value is not known yet, so `transitions` completes the case for each row.
-        # BY_CHANNEL marks that, and 0 stands in for the id of the channel's rest.
+        # Only the trigger's value is known here, not the channel's. So return a placeholder, marked
+        # BY_CHANNEL, which `transitions` completes for each row.
         if takes is not None and takes != action.trigger:
             return action, True, footprint, self.key_function(footprint), BY_CHANNEL, takes, 0
         if takes is not None:
             return self.make_case(action, footprint, value_id)
-        # Without a channel, a case depends only on its footprint, which is item 2 of the tuple.
+        # Without a channel, a case depends only on its footprint (item 2). So reuse the last case
+        # if that is the same.
         if action.last_case is None or action.last_case[2] is not footprint:
             action.last_case = self.make_case(action, footprint, value_id)
         return action.last_case
@@ -437,8 +438,8 @@ class MemoTables(Translation):
     ) -> tuple[Reaction, ...]:
         """Run an action on `row`, and return its enabled steps' reactions, cached as `table[key]`.
 
-        If an outcome raises, the result is not cached. That outcome becomes the last reaction, with
-        a dummy append to slot 0 that raises the exception when it is applied.
+        If an outcome raises, nothing is cached, and the exception must wait until the earlier
+        outcomes have fired. So a last, dummy reaction is returned, whose append raises it.
         """
         # The message that the action consumes: the first one in its channel.
         known = self.values
@@ -476,8 +477,8 @@ class MemoTables(Translation):
     ) -> Effects | None:
         """Return the cached effects of `group` in state `row`, or None if they are not cached.
 
-        The effects hold values, not ids. A disabled outcome may have lost its reason, but still
-        says whether it is permanent.
+        The effects hold values, not ids. For a disabled outcome, the cache keeps whether it is
+        permanently disabled, but not always why.
         """
         message = identity(footprint.message if footprint.takes is None else head)
         if not (table := self.reactions.get(tables_key(group, footprint), {}).get(message)):

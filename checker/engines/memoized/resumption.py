@@ -24,7 +24,7 @@ from .engine import MemoizedSearch, task
 
 
 def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
-    """Put the search in the cache for the rebuilt model, if it stopped at a branch limit.
+    """Save a search that stopped at a branch limit, so that it can resume on the rebuilt model.
 
     The state whose expansion failed will be expanded again, so its steps are subtracted from the
     counts. If `failed_state` is None, the search will start afresh.
@@ -33,9 +33,9 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     if not isinstance(failed.cause, BranchLimitExceeded):
         return
     search.context.cache.put(search)
-    # A violated constraint (a condition on a step's source state) records a pruned edge for each
-    # outcome of a handler. The rebuilt model has more outcomes, so the stored edges would be
-    # incomplete, and the search must start afresh.
+    # The search must start afresh if it stores edges and a step has a constraint. A violated
+    # constraint stores one pruned edge per outcome, and those of the added outcomes would be
+    # missing.
     if search.keeps_edges and any(step.constraints for step in model.steps):
         search.failed_state = None
     if (i := search.failed_state) is None:

@@ -48,7 +48,7 @@ class Symmetry:
         self.name_images = [
             [self.names.index(each.swap(name)) for name in self.names] for each in self.generators
         ]
-        # Each permutation but the identity, as (index of an earlier one, generator to apply to it).
+        # How to build each permutation but the identity: (index of an earlier one, swap to apply).
         self.words = self.spanning_tree() if self.is_enumerated else []
         self.ids: dict[tuple[int, str], int] = {}  # (slot, the value's identity) -> id
         self.values: list[tuple[int, Any]] = []  # id -> (slot, value)
@@ -59,7 +59,7 @@ class Symmetry:
         self.lock = RLock()  # held while the tables grow
 
     def spanning_tree(self) -> list[tuple[int, int]]:
-        """Return each permutation but the identity as (an earlier one, the generator to apply)."""
+        """Return how to build each permutation but the identity: (earlier one, swap to apply)."""
         # A permutation lists the image of each name's index. Start from the identity.
         permutations = [[*range(len(self.names))]]
         words = []
@@ -120,10 +120,11 @@ class Symmetry:
         return images
 
     def add_signatures(self, orbit: range) -> None:
-        """Give each (value, name) pair a weight in `signatures`, for the new value ids `orbit`.
+        """Store in `signatures` a weight for each node name in each new value of `orbit`.
 
-        The weight is random, and stands for the name's role in the value. All renamings of a pair
-        get the same weight, so it does not depend on the naming. Zero means no weight yet.
+        `canonical` sorts the names by these weights. A weight is random, but stays the same if the
+        value and the name are renamed together. So it reflects only the name's role in the value.
+        Zero means no weight yet.
         """
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
@@ -163,7 +164,7 @@ class Symmetry:
         return self.canonical([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def representatives(self, values: Sequence[Any]) -> Callable[[Row], Row]:
-        """Return a function that maps all renamings of a state to the first of them that it saw.
+        """Return a function that maps a state to the first renaming of it that the function saw.
 
         The function takes and returns a row: a state with one index into `values` per slot.
         """

@@ -45,7 +45,7 @@ class SnapshotRenamer:
         """Return the memoized image of a snapshot or packet. Raises SymmetryUnavailable."""
         if (swap, value.digest) not in self.images:
             image = self.rename(swap, value)
-            # A swap must be its own inverse. One renaming then gives the images of both values.
+            # Check that swapping twice restores the value, so both directions can be cached.
             if not is_same(self.rename(swap, image), value):
                 raise SymmetryUnavailable(f"the names in {value!r} cannot be swapped reversibly")
             self.images[swap, value.digest] = image

@@ -44,7 +44,7 @@ class SymmetricCompiler(NetworkCompiler):
         `objects` renames the states and messages of nodes that are mutable objects. It is None if
         all nodes are immutable. Swaps of adjacent names generate all permutations of a group.
         """
-        if self.cuts is not None:  # the states within a handler are not compared
+        if self.cuts is not None:  # symmetry is not verified in the middle of a handler
             raise SymmetryUnavailable("atomic_handlers=False does not support it")
         self.groups = [[name for name in self.nodes if name in g] for g in self.net.symmetric]
         swaps = [Swap(*pair, self.nodes, objects) for g in self.groups for pair in pairwise(g)]
@@ -57,8 +57,8 @@ class SymmetricCompiler(NetworkCompiler):
     def react(
         self, node_name: str, state: NodeState, event: str, arguments: Inputs, connection: int = 0
     ) -> tuple[tuple[NodeState, Any], ...]:
-        # Raise ModelError if the handler treats symmetric names differently. That check ignores the
-        # timers' clocks, which `with_clocks()` removes.
+        # Verify that the handler treats symmetric names alike. `with_clocks()` strips the timers'
+        # clocks, which that check ignores.
         call = HandlerInput(node_name, state.with_clocks(), event, arguments, connection)
         self.handler_check.verify(call)
         return super().react(node_name, state, event, arguments, connection)
@@ -156,8 +156,8 @@ class HandlerCheck(Equivariance):
             raise SymmetryUnavailable(
                 "a monitor or a synchronous link sees that IN_RANGE sends in the order of names"
             )
-        # A monitor can see the order of its `Note`s among the sends that it observes, so that order
-        # is kept.
+        # Keep the order of the sends if a monitor could see it: one that observes sends, and also
+        # receives a `Note` from this call.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )

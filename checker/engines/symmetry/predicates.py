@@ -77,9 +77,9 @@ class PredicateCheck(Equivariance):
         self.predicates = tuple(map(self.verifying, predicates))
 
     def observe_images(self) -> None:
-        """Extend `projections`, so that if predicates see a slot, they see its renamings too.
+        """Extend `projections` to the renamed counterparts of each slot that predicates read.
 
-        If an earlier build of the model found the classes too coarse, whole values are observed.
+        If an earlier build of the model found the classes too coarse, use whole values instead.
         """
         slots = [*self.projections]
         for slot in slots:  # the list grows during the loop
@@ -122,7 +122,7 @@ class PredicateCheck(Equivariance):
         )
 
     def class_of(self, value_id: int) -> int:
-        """Return the number of a value's class, which all values share that look the same."""
+        """Return a value's class number. Values that predicates cannot tell apart share a class."""
         if value_id not in self.classes:
             with self.symmetry.lock:
                 self.classify_orbit(value_id)
@@ -187,10 +187,10 @@ class PredicateCheck(Equivariance):
 
 
 class StepPropertyCheck(Equivariance):
-    """Verifies that a change of a node's state and its renaming violate the same properties.
+    """Verifies that renaming a node's step does not change which properties the step violates.
 
-    This is for properties that compare a node before and after a step. `PredicateCheck` is not
-    enough for them, because it never sees the changes that pass.
+    This is for properties that compare a node before and after a step. `PredicateCheck` cannot
+    cover them, since it never sees the steps that pass.
     """
 
     def __init__(self, checks: StepChecks) -> None:

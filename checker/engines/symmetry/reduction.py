@@ -91,7 +91,7 @@ def as_reduced(exploration: Exploration, model: Model, symmetry: SymmetryGroup) 
 
     def shape(step: Step) -> str:
         """Return a step's text without the symmetric names, so that its renamings look the same."""
-        if step.action == "partition":  # its groups are sorted, and may be exchanged
+        if step.action == "partition":  # renaming may reorder its groups, so ignore them
             return step.action
         # "move" is the move's position in its list, which differs between counterparts.
         arguments = [(key, value) for key, value in step.arguments if key != "move"]

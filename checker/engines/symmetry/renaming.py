@@ -35,7 +35,7 @@ class Swap:
         self.objects = objects
         self.rename_compound = memoize(self.rebuild)
         # Whether node names can be recognized as whole words inside a timer's name.
-        self.renames_words = all(name.isalnum() for name in nodes)  # else they could overlap
+        self.renames_words = all(name.isalnum() for name in nodes)  # other names could overlap
 
     def __str__(self) -> str:
         return " and ".join(self.names)
@@ -74,7 +74,7 @@ class Swap:
         if isinstance(value, Digested):
             assert self.objects is not None
             return self.objects(self, value)
-        if isinstance(value, str) and value in self.names:  # it would still address that node
+        if isinstance(value, str) and value in self.names:  # unrenamed, it names the wrong node
             raise SymmetryUnavailable(f"the name {value!r} is a {kind.__name__}, not a plain str")
         # A user's immutable record is copied. Any other value is opaque, and stays as it is.
         base = record_base(kind)

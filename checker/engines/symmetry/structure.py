@@ -53,7 +53,8 @@ class Automorphism:
         net = layout.net
         # A list or tuple among the moves is a sequence. A single move is a sequence of one.
         self.moves = self.match([m if isinstance(m, list | tuple) else [m] for m in net.moves])
-        # These moves need counterparts too, but no state refers to them by index.
+        # Only check that these moves have images. No state holds their indices, so the mapping is
+        # not kept.
         for repeatable in (layout.may, net.settles, [net.on_rest] if net.on_rest else []):
             self.match([[move] for move in repeatable])
         for timer in net.background:
@@ -119,8 +120,9 @@ class Automorphism:
         if not budget.is_keyed:
             return [0]
         limits = budget.limits
-        # A counter with limit 0 only forbids faults on some nodes or links, and may have no
-        # counterpart. So it maps to itself, and the limit of each node or link is compared instead.
+        # A counter with limit 0 only forbids faults on some nodes or links, and needs no
+        # counterpart. Map it to itself. Its symmetry is checked by comparing the limit of each node
+        # or link.
         images = [budget.key(self.swap(key)) if limit else key for key, limit in limits.items()]
         places = product(self.layout.nodes, repeat=1 if budget.name == "crashes" else 2)
         if [*map(limits.get, images)] != [*limits.values()] or any(
@@ -162,8 +164,8 @@ class Automorphism:
     def move_key(self, move: Any) -> Any:
         """Return a key by which a move is matched with its image.
 
-        For a move that is a function, the key is the node that it reads and the node names bound
-        into it. That is only a guess, which is verified whenever the function is called.
+        Functions cannot be compared. So if the move is a function, the key is the node that it
+        reads and the node names bound into it. Each call later verifies the match.
         """
         # A partition is given by the directed links that it cuts, whatever its groups' order.
         if isinstance(move, Partition):

@@ -41,7 +41,7 @@ def may_be_header(first: Sequence[str], rest: Rows) -> bool:
         return True
     if not names.isdisjoint(first[:2]):
         return False
-    # Names like the others suggest a link, not a header: `n1 n2` above `n3 n4` is an isolated link.
+    # A first row is no header if its names look like the others, as `n1 n2` does above `n3 n4`.
     return pattern(first[0]) != pattern(first[1]) or pattern(first[0]) not in map(pattern, names)
 
 
@@ -70,12 +70,11 @@ def doubt_of_weights(rows: Rows) -> str | None:
 
 
 def may_be_contacts(rows: Rows) -> bool:
-    """Return whether the rows may be `time a b`: the last two columns share names that the first
-    column lacks.
+    """Return whether the rows may have the form `time a b`, rather than `a b weight`.
 
-    A sorted list of links also lacks its highest nodes in the first column, and a weight may equal
-    such a node by chance. So more evidence is needed if the first column mostly holds names from
-    the other columns.
+    The sign is that the last two columns share values. That can also happen by chance, when a
+    weight equals a node's number. So if the first column also looks like nodes, at least half of
+    those values must be shared, and one must be missing from the first column.
     """
     firsts, seconds, thirds = map(set, zip(*rows, strict=True))
     shared = seconds & thirds

@@ -23,7 +23,7 @@ from .times import with_times
 
 ARROW = r"\s*(?:<?-+>|--|–)\s*|\s+-\s+"
 SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # by priority: cells may contain later separators
-# Comments, Excel's hint, and the attributes that networkx writes.
+# Matches text to drop: comments, Excel's `sep=` line, and networkx's link attributes.
 IGNORED = re.compile(r"""^\s*"?(#|%|//|sep=).*|\s(#|//)(?!\d)[^"]*$|\{('.*)?\}\s*$""")
 ATTRIBUTE = re.compile(r"[{,] ?'([^'\n]+)': ")  # an attribute's name, as networkx writes it
 # Matches an apparent comment that may be the end of a node's name, as in `Rack #A` or `Rack # 2`. A
@@ -83,7 +83,7 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
 
 
 def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
-    """Return a text such as `Rack #A`, which loses its end and so merges with `Rack #B`."""
+    """Return a node name whose end was dropped as a comment, such as `Rack #A`, or None."""
     originals = text.splitlines()
     for line in links:
         original = originals[line.number - 1]
@@ -179,8 +179,8 @@ def below_header(lines: list[Line]) -> Table | None:
         for number, cells in lines
         if number > header.number and cells != header.cells
     ]
-    # The apparent header is a link if other lines use its names too, as with nodes called "source",
-    # or node1 and node2.
+    # The first line is really a link if other lines use the same names, such as "source", or names
+    # of the same series, such as node3 after node1 and node2.
     titles = {header.cells[k].rstrip("0123456789") for k in columns}
     names = {name for line in links for name in line.cells}
     is_link = any(header.cells[k] in names for k in columns) or (

@@ -34,7 +34,7 @@ class Ends(NamedTuple):
 def named_ends(titles: list[str], first_row: list[str]) -> Ends | None:
     """Return the two columns that `titles` name as a link's ends, or None if they name no ends."""
     plain = [title.lower() for title in titles]
-    if plain.count("source") == plain.count("target") == 1:  # as every warning advises
+    if plain.count("source") == plain.count("target") == 1:  # the titles that we advise
         return Ends([plain.index("source"), plain.index("target")], is_clear=True)
     words = [*map(words_of, titles)]
     sources = [k for k, each in enumerate(words) if each & SOURCES]

@@ -50,7 +50,8 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
     linked = [*map(name_of, ends)]
     unlisted = [name for name in linked if name not in listed]
     are_positions = unlisted and all(type(end) is int and 0 <= end < len(ids) for end in ends)
-    # A file may repeat an id, unless links refer to positions. The ids 1 and "1" would collide.
+    # Refuse different ids with one name, such as 1 and "1". A repeated id is harmless, unless links
+    # refer to nodes by position.
     if len(listed) < len(ids if are_positions else {*map(repr, ids)}):
         raise ValueError("has two nodes of the same name; give each an id of its own")
     is_guess = bool(listed and unlisted)
@@ -74,7 +75,7 @@ def find_links(document: Any) -> tuple[dict[str, Any], list[Any]]:
     """Return the links and the object that has them, which may be wrapped: {"graph": {...}}."""
     owners = [document, *document.values()] if isinstance(document, dict) else []
     if owners and isinstance(collection := document.get("collection"), list):
-        owners += collection  # of NetJSON, whose other members describe routes or devices
+        owners += collection  # a NetJSON collection; not all its members are graphs
     found = [
         (owner, owner[key])
         for owner in owners

@@ -1,8 +1,8 @@
 """Warn if the links of a user's graph have times, since the checker treats links as permanent.
 
-Only the title of a column or attribute distinguishes a time from a weight. So a title must have a
-word for a time, and as a rule no unknown word: `start_utc` is a time, but `start_port` and
-`travel_time` are not.
+Times and weights can both be numbers, so the title of the column or attribute decides. It must
+contain a word for a time, and usually only known words besides: `start_utc` is a time, but
+`start_port` and `travel_time` are not.
 """
 
 from __future__ import annotations

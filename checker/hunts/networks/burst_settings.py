@@ -1,9 +1,9 @@
 """Plan the random runs that repeat one action until a buffer or table in the user's code is full.
 
-Such a repetition is a *burst*, and the buffer's size is a *limit*. A library such as `pubsub` has
-default *bounds*, for example on the number of events, that are too small for a burst. They are
-parameters of the model's function, so a run with bursts raises them, and its trace replays as
-usual.
+Such a repetition is a *burst*, and the buffer's size is a *limit*. A library such as `pubsub` also
+sets *bounds* on a run, for example on the number of events, and their defaults are too small for a
+burst. So a run with bursts passes larger bounds to the model's function. They are ordinary
+parameters, so its trace replays as usual.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class BurstSettings:
         turn = turns[index]
         is_exact = lap % EXACT_LAPS == EXACT_LAPS - 1
         if isinstance(turn, str):
-            values = crowd_limits(self.limits)  # to pass the largest is to pass all
+            values = crowd_limits(self.limits)  # exceeding the largest exceeds them all
             return self.crowd(turn, rng.choice(values) if is_exact else values[-1] + CROWD_MARGIN)
         limit = self.draw_limit(lap, rng)
         length = limit if is_exact else bursts.draw_length(limit, rng)
@@ -134,7 +134,7 @@ def burst_settings(
 
 
 def has_room(network: Network, limits: Sequence[Limit]) -> bool:
-    """Return whether the network allows enough moves for a burst to outdo a usual run."""
+    """Return whether the network allows enough moves for a burst longer than a usual run's."""
     values = bursts.tried_values(limits)
     nodes = network.initial_nodes()[0].values()
     acts = any(hasattr(kind_of(node), "actions") for node in nodes)
@@ -150,7 +150,7 @@ def open_bounds(hunt: NetworkHunt, hooks: NetworkHooks) -> Iterator[str]:
     function = hunt.factory.function
     plain = function_of(function)
     is_library = plain is not None and hooks.hides_file(plain.__code__.co_filename)
-    stated = {*hunt.params, *getattr(function, "keywords", ())}  # of a `partial`
+    stated = {*hunt.params, *getattr(function, "keywords", ())}  # a `partial` has `keywords`
     if callable(function) and not is_library:  # the default of a wrapper is the user's own
         stated.update(signature(function).parameters)
     for name in hooks.default_bounds(stated):

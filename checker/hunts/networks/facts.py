@@ -40,7 +40,7 @@ class RunReview:
         hops = [*run.hops.items()] if isinstance(run, SearchedRun) else []
         hops += run.exercise.hops.items() if run.exercise else ()
         facts = RunFacts(
-            # A failure ends a run early, perhaps before any route has formed.
+            # Do not warn of missing next hops after a failure: routes may have had no time to form.
             shortfalls=sorted({each for each, has_hop in hops if not (has_hop or run.failures)}),
             refuted=sorted({str(each) for each, has_hop in hops if has_hop}),
             warnings=warnings,

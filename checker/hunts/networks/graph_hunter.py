@@ -1,8 +1,9 @@
 """Make the random run for each seed on a user's network, and shrink and confirm any failure.
 
-Most seeds get a usual run. Some get a *burst*, which repeats one move until a buffer in the user's
-code is full. A network of programs is compiled and sampled instead (`search_graph`), and a few
-small graphs get both.
+Most seeds get a usual run, which executes the network without compiling it. Some get a *burst*,
+which repeats one move until a buffer in the user's code is full. If the nodes are programs, such as
+asyncio code, `search_graph` makes the runs instead. A few small graphs get both a usual run and
+that search.
 """
 
 from __future__ import annotations
@@ -88,7 +89,8 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         has_programs = self.fast.launcher.obstacle is not None
         self.is_timed = system.learned.has_common_clock or has_programs
         least = min(max(self.hunt.nodes[0], SMALLEST_NODES[0]), SMALLEST_NODES[-1])
-        # Timed models get no extra search: it looks for starved timers, and a clock starves none.
+        # The sizes that may get an extra search. Timed models get none: the search looks for timers
+        # that never fire, which a clock rules out.
         self.smallest = range(least + 1 if system.network.latency is None else 0)
         self.gauge = Gauge(system.limits)
         self.long_bursts = None
@@ -143,9 +145,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
             return long or self.launched(partial(self.any_run, sizes, seed))
 
     def launched(self, work: Callable[[Launcher], T]) -> T:
-        """Return `work(launcher)`. If it raises NeedsGuards, repeat it with all purity checks
-        on.
-        """
+        """Return `work(launcher)`, retrying with all purity checks if it raises NeedsGuards."""
         try:
             return work(self.fast.launcher)
         except NeedsGuards as doubt:
@@ -169,10 +169,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return latest
 
     def any_run(self, sizes: range, seed: int, launcher: Launcher) -> GraphRun:
-        """Return the seed's run: with bursts if the seed is due for them, and otherwise a usual
-        run.
+        """Return the seed's run, which has bursts if the seed is due for them.
 
-        A usual run also replaces a run with bursts that is discarded.
+        If the run with bursts is discarded, return a usual run instead.
         """
         settings = self.system.bursts
         if settings is None or not is_bursty(seed, settings.period):
@@ -218,10 +217,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return None
 
     def why_no_crowd(self, settings: BurstSettings, name: str) -> str:
-        """Return why large values of the bound `name`, such as subscribers, are untested, or "".
+        """Return a note on why large values of the bound `name` are not tested, or "" if they are.
 
-        They are untested if the model already fails at one above the default. For example, a model
-        written for one subscriber fails with two, so its failure with many shows no overflow.
+        They are not tested if the model already fails at the default plus one. A model written for
+        one subscriber fails with two, so its failure with many would be no sign of an overflow.
         """
         size = settings.crowds[name] + 1
         burst = settings.crowd(name, size)

@@ -1,11 +1,11 @@
 """Find overflows of large queues in a user's network, by repeating a move about a thousand times.
 
-Such a repetition is a *long burst*, and its `Recipe` lists the moves. Perhaps only one move fills a
-queue, and only while one peer is away. So a *survey* first *probes* many recipes with a few repeats
-each, and keeps the recipes that make different attributes grow.
+Such a repetition is a *long burst*, and its `Recipe` lists the moves. Most recipes are useless: a
+queue may fill only under one move, and only while a peer is away. So a *survey* first tries
+(*probes*) many recipes for a few repeats each, and picks some for each node attribute that grows.
 
-Seeds are divided into consecutive blocks, called *laps*. The survey depends only on the lap, so
-every process gets the same result. A failing burst is shrunk by rerunning it with fewer repeats.
+A block of consecutive seeds, a *lap*, shares one survey, which is the same in every process. A
+failing burst is shrunk by rerunning it with fewer repeats.
 """
 
 from __future__ import annotations
@@ -55,8 +55,8 @@ class LongBurstHunter:
     def __init__(
         self, fast: FastHunter, settings: BurstSettings, launched: Callable[..., Any]
     ) -> None:
-        """`launched(work)` calls `work` with a `Launcher`, and retries with purity checks if
-        needed.
+        """Set up the bursts. `launched(work)` calls `work` with a `Launcher`, and retries with
+        purity checks if needed.
         """
         self.fast = fast
         self.limits = settings.limits
@@ -147,8 +147,7 @@ class LongBurstHunter:
     def growth_under(
         self, recipe: Recipe, launcher: Launcher
     ) -> tuple[frozenset[str] | None, list[Key]]:
-        """Return the attributes that a few repeats make grow, and the actions that nodes then
-        offer.
+        """Probe a recipe: return the attributes that grew, and the actions that nodes then offer.
 
         The set of attributes is None if the move cannot be repeated.
         """
@@ -215,7 +214,7 @@ class LongBurstHunter:
             return True
 
         last = recipe._replace(sequel=recipe.sequel[-1:])
-        with shrinking():  # a failure ends the sequel, so its last move is the likeliest cause
+        with shrinking():  # try without the moves after the burst, then with only the last
             for shorter in (last._replace(sequel=()), last)[: len(recipe.sequel)]:
                 if fails(length, shorter):
                     recipe = shorter
@@ -256,7 +255,7 @@ def most_telling(probes: Sequence[Probe], events: Sequence[Key], has_limit: bool
 def sequel_of(recipe: Recipe, moves: Sequence[Key], rng: Random) -> tuple[Key, ...]:
     """Return the moves to make after a burst: all others, shuffled, then the repeated moves.
 
-    Any of these moves may bring an old message back.
+    All are included since any may bring back an old message.
     """
     others = [key for key in moves if key not in recipe.repeated]
     return *rng.sample(others, len(others)), *recipe.repeated

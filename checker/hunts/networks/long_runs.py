@@ -1,9 +1,11 @@
 """Choose which random runs are made extra long, for protocols whose timers never stop.
 
 Most bugs show within a few *rounds*, in each of which every timer fires. But a lease expires or a
-counter wraps much later. Rounds cost time, so longer runs are rarer. Seeds are consecutive, so
-choosing by remainder gives even a short series some long runs. The exact remainders do not matter,
-as long as each kind of run comes early.
+counter wraps much later, so some runs must be longer. They cost time, so the longer a run, the
+rarer it is.
+
+The length depends on the seed modulo a small number. Seeds are consecutive, so even a short series
+includes long runs. The exact remainders do not matter, as long as each length comes early.
 """
 
 USUAL_ROUNDS = 3  # a neighbour usually expires after three silent periods
@@ -16,7 +18,7 @@ FEW_NODES_SIZES = 4  # a seed that `has_few_nodes` uses one of this many smalles
 def has_few_nodes(seed: int) -> bool:
     """Return whether this seed's timed run uses a small graph, since a large one takes seconds.
 
-    Most of the first 32 seeds in every 64 do.
+    This is true for just under half of the seeds.
     """
     return seed % 64 < 32 and seed % 16 != 9
 

@@ -1,6 +1,7 @@
 """Define the interface for measuring the delivery rate of a user's protocol under message loss.
 
-A library such as `pubsub` subclasses `ModelRun` to run a seed's script of moves on its models.
+Each seed gives a *script* of moves, such as link changes. A library such as `pubsub` subclasses
+`ModelRun` to execute that script on its networks, and to count the deliveries.
 """
 
 from __future__ import annotations

@@ -28,8 +28,8 @@ from roamcheck.model.interface import (
 # TAKE dequeues from a FIFO channel, and APPEND adds to its other end. Neither reads the rest of the
 # channel. WAIT is the access of a step that finds its input channel empty.
 READ, WRITE, TAKE, APPEND, WAIT = MODES = range(5)
-# For each mode, the modes whose order relative to it matters. WAIT is in none of the tuples: a
-# waiting step is disabled, so it is on no path that could be reordered.
+# Two accesses to one slot conflict if their order matters. This lists the conflicts of each mode.
+# No tuple has WAIT: a waiting step is disabled, so it is on no path that could be reordered.
 CONFLICTS = {
     READ: (WRITE, TAKE, APPEND),
     WRITE: (READ, WRITE, TAKE, APPEND),
@@ -60,11 +60,11 @@ class Accesses(NamedTuple):
 
 
 class AccessTable:
-    """A cache of one step's accesses, keyed by the values of its gates.
+    """A cache of the accesses that one step makes before its handler runs.
 
-    The *gates* are the slots that can disable the step before its handler runs. They are its
-    budget, its input channel, and the slot from which `selector` computes the slots that it may
-    use. A `row` is a state given by ids into `values`.
+    The key is the values of the *gates*, the slots that can disable the step so early: its budget,
+    its input channel, and the slot from which `selector` computes which slots it may use. A `row`
+    is a state given by ids into `values`.
     """
 
     def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:
@@ -87,9 +87,9 @@ class AccessTable:
     def compute(self, row: Row) -> Accesses:
         """Return the accesses that the step makes in `row` before its handler runs.
 
-        The gates are tested in order: budget, selector, input channel. If one disables the step,
-        only the accesses so far are returned. Otherwise `outputs` adds, for each slot, the access
-        that a change of that slot would imply.
+        The step tests its budget, its selector and its input channel, in that order, and stops if
+        one disables it. If none does, the result's `outputs` also says how to count a change of
+        each slot, such as WRITE or APPEND.
         """
         reads = set()
         footprint = self.step.footprint
@@ -117,10 +117,10 @@ class AccessTable:
 
 
 class Visibility:
-    """Tells which changes of a slot an invariant or goal can observe.
+    """Makes two steps conflict if both change something that one invariant or goal reads.
 
-    Each predicate gets an imaginary *pseudo slot*. A step writes it if it changes anything that the
-    predicate reads. All such steps then conflict, so every order of them is explored.
+    Each predicate gets an imaginary *pseudo slot*, which every such step is taken to write. Writes
+    conflict, so every order of those steps is explored.
     """
 
     def __init__(
@@ -154,9 +154,8 @@ class Visibility:
         The pseudo slots are numbered after the real slots. `classes` gives equal numbers to the
         values that a predicate cannot tell apart.
         """
-        # Every change of a FIFO channel counts as visible. A step can change the channel without
-        # reading it, and the reduction is sound only if a step's accesses depend only on what it
-        # reads.
+        # Count every change of a FIFO channel as visible. Otherwise a step's accesses would depend
+        # on the channel's contents, which it may never read, and the reduction would be unsound.
         is_fifo = self.slots[slot].append is extend
         observers = (
             pseudo_slot

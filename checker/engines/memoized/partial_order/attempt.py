@@ -32,9 +32,8 @@ from .stubborn import StubbornSets
 SAMPLE_STATES = 48
 MAX_EXPLORED_RATIO = 0.7  # the reduction must keep less than this fraction of sampled transitions
 MIN_GAIN = 4  # unreduced states per reduced state, up to the same depth
-# A reduced search may visit this many states times its gain (unreduced states per reduced state). A
-# state costs far more here than in the compiled engine, so only a large gain justifies a long
-# search.
+# The reduced search may visit this many states, multiplied by the estimated reduction factor. Each
+# state costs far more than in the compiled engine, so only a large factor justifies a long search.
 STATES_PER_GAIN = 2_500
 MAX_REDUCED_STATES = 200_000
 MAX_SHORTENING_STATES = 100_000  # the limit for the unreduced search as it seeks shorter traces
@@ -76,7 +75,7 @@ class ReductionAttempt:
         if not is_decided(full, result) and not is_at_limit(full, result):
             self.is_postponed = True
             return self.fallback(full)
-        # The result stands, but the unreduced search may still find shorter traces.
+        # Keep the reduced result, but let the unreduced search look for shorter traces.
         self.reduced = result
         full.on_milestone = self.shorten
         return self.shorten(full)
@@ -117,12 +116,12 @@ class ReductionAttempt:
 
 
 def is_decided(full: MemoizedSearch, result: Exploration) -> bool:
-    """Return whether `result` is complete, or has the violation at which `full` would stop."""
+    """Return whether `result` is complete, or has a violation that would end the search `full`."""
     return result.complete or (full.first and is_outcome_decided(full.model, result.paths))
 
 
 def is_at_limit(full: MemoizedSearch, result: Exploration) -> bool:
-    """Return whether `result` reaches one of the user's limits, which `full` holds."""
+    """Return whether `result` reaches one of the user's search limits, as stored in `full`."""
     return result.counts.states == full.max_states or result.counts.depth == full.max_depth
 
 
@@ -140,7 +139,7 @@ def finish_reduced(
 
     `tables` is a search that has not started. It supplies the memo tables and the user's limits.
     """
-    tables.counterexamples.update(unreduced.paths)  # so decided properties add no conflicts
+    tables.counterexamples.update(unreduced.paths)  # `stubborn_sets` ignores decided properties
     limit = tables.max_states or sys.maxsize
     with gc_disabled():
         sets = stubborn_sets(tables)

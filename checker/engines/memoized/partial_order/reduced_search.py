@@ -1,8 +1,8 @@
 """Search breadth first with partial-order reduction, repeating the search until it is sound.
 
-In each state, only a *stubborn set* of steps is explored, and the independent steps are postponed.
-The dependencies between steps are learned during the search. So a *pass* over the model counts only
-if it learns no new dependency.
+In each state, only a *stubborn set* of steps is explored, and steps independent of it are
+postponed. Which steps depend on each other is learned while searching. A search (*pass*) that
+learns a new dependency may already have postponed a step wrongly, so another pass follows.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class ReducedSearch(ReferenceSearch):
         self.sets = sets
         self.began = full.began
         self.counterexamples.update(full.counterexamples)
-        self.initial_version = sets.version  # the pass is complete only if this stays current
+        self.initial_version = sets.version  # if it changes, the pass is incomplete
         # `unreduced_states` counts the expanded states that had several steps and postponed none.
         self.expanded = self.unreduced_states = 0
 
@@ -61,11 +61,11 @@ class ReducedSearch(ReferenceSearch):
         return self.full.evaluate(predicate, row)
 
     def successors(self, i: int) -> Iterator[tuple[int, Row]]:
-        """Yield the step and successor for each step of a stubborn set of state i.
+        """Yield (step, successor) for each step in a stubborn set of state i.
 
-        If that set leads only to states that are already expanded, yield all enabled steps. This
-        rule (the cycle proviso) keeps a step from being postponed forever: from any state, a path
-        of increasing ids ends in a state whose steps are all explored.
+        If that set leads only to expanded states, it may close a cycle on which some step is
+        postponed forever. So all enabled steps are yielded instead (the cycle proviso). Every state
+        then leads, through increasing ids, to a state that postpones nothing.
         """
         row = self.states[i]
         try:

@@ -37,8 +37,7 @@ class StubbornSets:
         self.conflicts = cache(self.find_conflicts)
 
     def select(self, row: Row, successors: Mapping[int, Row]) -> list[int]:
-        """Record the accesses in a state, and return the enabled steps of its smallest stubborn
-        set.
+        """Return the enabled steps of the state's smallest stubborn set, and extend the record.
 
         `successors` holds the result of every enabled step.
         """
@@ -78,9 +77,9 @@ class StubbornSets:
         return result
 
     def closure(self, seed: int, accesses: Sequence[int], tried: int) -> int:
-        """Return the stubborn set of `seed`, or 0 if that set contains a seed in `tried`.
+        """Return the stubborn set that grows from `seed`, or 0 if it includes a seed in `tried`.
 
-        The set would then include the earlier seed's set, so it could not be smaller. `accesses`
+        Such a set contains that earlier seed's whole set, and so cannot be smaller. `accesses`
         gives each step's accesses in the current state.
         """
         members = pending = 1 << seed

@@ -115,7 +115,8 @@ def verdict_of(builder: ModelBuilder, model: Model, run: FastRun, failure: Failu
 def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
     """Return the trace with a shorter final cycle that still fails, or None.
 
-    A run compares only a few of its states, so it may repeat a cycle many times before noticing.
+    A run looks for a repeated state only now and then, so its cycle may be many laps of a shorter
+    one.
     """
     if trace.loop_start is None:
         return None
@@ -128,8 +129,8 @@ def at_first_repeat(trace: Trace, failure: Failure) -> Trace | None:
         if states[number] in cycle:
             visits.setdefault(states[number], []).append(number)
     lassos = sorted((end, first) for first, *later in visits.values() for end in later)
-    # Most short cycles are unfair, as they omit some independent exchange of messages. So also try
-    # the cycles that contain every step of the original cycle.
+    # Most short cycles are unfair, since they leave out some pending exchange of messages. So also
+    # try cycles that contain every step of the original one.
     indices = [step.index for step in trace.steps]
     needed = {*indices[trace.loop_start :]}
     complete = ((end, loop) for end, loop in lassos if needed.issubset(indices[loop:end]))

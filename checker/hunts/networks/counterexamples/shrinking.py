@@ -1,13 +1,13 @@
 """Shrink a failing random run of a user's network: first its nodes, then moves, links and steps.
 
 An *edit* deletes or merges nodes, or drops links, steps or *moves* (actions of the environment,
-such as a link failure). Every candidate is executed, and disabled steps are skipped, so an edit
-need not be valid. Edits end in a local minimum, so the shrinker also *hunts*: it tries new random
-runs on fewer nodes.
+such as a link failure). The edited run is executed, skipping any step that has become disabled, and
+is kept if it fails in the same way. Edits can get stuck in a local minimum, so the shrinker also
+*hunts*: it tries new random runs on fewer nodes.
 
-A model may rely on what all generated graphs have in common. So a candidate graph is connected, has
-one of the `shrunk_sizes`, and numbers its nodes from n00 in their former order. If the user gave a
-graph, a candidate is a subgraph of it instead (`checker/graphs/topology.py`).
+A shrunk graph must look like a generated one, since the model may rely on that. So it is connected,
+has one of the `shrunk_sizes`, and has nodes named from n00 in their former order. If the user gave
+a graph, only its subgraphs are tried (`checker/graphs/topology.py`).
 
 The budgets count steps, not seconds, so the result is the same on every machine.
 """
@@ -98,9 +98,7 @@ class Shrinker:
         self.discount = 1
 
     def result(self) -> FastRun:
-        """Return a small run with the same kind of failure. If interrupted, return the best so
-        far.
-        """
+        """Return a small run that fails in the same way, or the best so far if interrupted."""
         with shrinking(is_too_large=lambda: len(self.best.graph) > QUICKLY_COMPILED):
             self.minimize()
         return self.best
@@ -133,9 +131,7 @@ class Shrinker:
         return BURST_COST * steps if self.has_burst() else steps
 
     def has_burst(self) -> bool:
-        """Return whether `best` has few nodes and a *burst*: one kind of move repeated many
-        times.
-        """
+        """Return whether `best` has few nodes, and repeats one kind of move many times."""
         kinds = ((move.action, move.detail) for move in self.best.moves)
         return len(self.best.graph) <= SMALL and bool(repeated(kinds))
 
@@ -152,22 +148,21 @@ class Shrinker:
 
     @property
     def steps(self) -> Sequence[GraphStep]:
-        """The steps of `best` without its final cycle, which running to the end adds again."""
+        """The steps of `best` without its final cycle. A replay finds that cycle again."""
         return self.best.steps[: self.best.loop]
 
     def edit_network(self) -> None:
-        """Apply the network edits under the old schedule, then under new schedules, until none
-        helps.
+        """Edit the network until no edit helps, first with the old order of steps, then new orders.
 
-        An edit can change the outcome of a race, and a new schedule may restore the failure.
+        An edit can change the outcome of a race, and a new order may restore the failure.
         """
         while True:
             self.apply(NETWORK_EDITS)
             before = self.best
             schedules = self.schedules if len(before.graph) <= SMALL and not self.has_burst() else 1
             for edit in NETWORK_EDITS:
-                # A shortened burst mostly passes because it no longer fills a buffer. New schedules
-                # would not change that.
+                # Do not retry dropping moves from a burst (a long repetition). If a shorter burst
+                # passes, it usually no longer fills a buffer, under any schedule.
                 if edit is not drop_moves or not self.has_burst():
                     self.try_edit(edit, schedules)
             if run_size(self.best)[:-1] == run_size(before)[:-1]:
@@ -289,7 +284,7 @@ def drop_links(shrinker: Shrinker) -> Iterator[Script]:
 
 
 def drop_moves(shrinker: Shrinker) -> Iterator[Script]:
-    """Yield scripts without some moves. Also try applying their link changes to the first graph."""
+    """Yield scripts without some moves, also with their link changes made from the start."""
     for block in shrinker.cuts(shrinker.move_positions):
         run = shrinker.best
         script = shrinker.without(block)
@@ -311,7 +306,7 @@ def after_moves(start: Graph, moves: Iterable[GraphStep]) -> Graph:
 
 
 def opened_link(move: GraphStep, graph: Graph) -> Link | None:
-    """Return the link that a move adds to the graph. A model may have nodes outside it."""
+    """Return the link that a move adds between two nodes of `graph`, or None."""
     if move.action not in ("up", "walk"):
         return None
     who = move.nodes[0]

@@ -1,14 +1,16 @@
 """Shrink a failing run with simulated time, which can cost as much as a hundred untimed runs.
 
-Three shortcuts save time:
+Each smaller *candidate* run must be executed to see whether it still fails. Three shortcuts save
+time:
 
 * Graphs of few nodes are tried first.
-* A candidate passes once its property has held for longer than it ever did in the failing run.
-* A candidate fails if its property is still false after one *span* (eight or more rounds of
-  timers), even if the deadline is far later.
+* A candidate counts as passing once the property has held for longer than it ever did in the
+  failing run.
+* A candidate counts as failing if the property is still false after one *span* (eight or more
+  rounds of timers), even if the deadline is far later.
 
-The last shortcut can mistake a slow run for a failing run. So the result is verified under the real
-limits, and shrunk again with longer waits if that fails.
+The last shortcut can mistake a slow run for a failing one. So the result is checked against the
+real limits. If it passes, shrinking is repeated with longer waits.
 """
 
 from __future__ import annotations
@@ -78,9 +80,9 @@ class TimedShrinker(Shrinker):
     def close_sooner(self) -> None:
         """Make a run that ends in a cycle reach that cycle sooner after its last move.
 
-        Random delays keep states from repeating, so the later ones are replaced by fixed delays.
-        The failure may need the first few, so each try keeps twice as many steps. That takes few
-        tries, and needs no budget.
+        Random delays keep states from repeating. So only the first steps keep theirs, and the rest
+        get fixed delays. If the failure disappears, twice as many steps are kept. Doubling takes
+        few tries, so no budget applies.
         """
         run = self.best
         if run.loop is None or self.is_small_enough():
@@ -137,8 +139,8 @@ class TimedShrinker(Shrinker):
         self.shorten_pauses()
         self.budget = SMALL_BUDGET // 4
         self.apply([sooner])
-        # Try again if the run is now much shorter. The budget covers five edits of a run of 4,000
-        # steps, but hundreds at 70 steps.
+        # If the budget ran out but the run is now much shorter, try again. The same budget buys
+        # five edits at 4,000 steps, but hundreds at 70.
         if was_cut_short and 2 * self.best.length < length:
             self.edit_small()
 
@@ -147,9 +149,10 @@ class TimedShrinker(Shrinker):
         return min(cost, MOST_COST) if self.enough_nodes else cost
 
     def importance(self) -> dict[str, int]:
-        """Rank each node by its last move, since timers keep all nodes stepping to the end.
+        """Rank each node by how late it takes part in a move. Shrinking deletes low ranks first.
 
-        The node with the lowest name ranks highest.
+        Last steps would not tell nodes apart, since timers run to the end. The lowest name, which
+        may be a root, ranks highest.
         """
         ranks = {name: k for k, move in enumerate(self.best.moves) for name in move.nodes}
         return ranks | {min(self.best.graph): len(self.best.steps)}

@@ -1,9 +1,9 @@
 """Translate a failing random run into steps of the compiled model, so that it can be replayed.
 
-One step of the run may match several compiled steps: one for each outcome, message or equal move.
-So a depth-first search chooses among them. The original run is executed again alongside, and the
-compiled step whose state looks most like the original's is tried first. That only orders the
-search: the caller still checks the violation on the compiled model.
+One step of the run may match several compiled steps, for example one for each outcome of a handler.
+A depth-first search chooses among them. It executes the original run again alongside, and first
+tries the step whose resulting state is most like the original's. A wrong choice cannot give a false
+report, since the caller checks the violation on the compiled model.
 """
 
 from __future__ import annotations
@@ -49,8 +49,8 @@ Label = tuple[str, ...]  # an action, and the values of the arguments that say w
 Look = dict[str, str]  # a state, as the text of each non-empty slot by the slot's label
 # The compiled steps for one step of a run, beginning with any waits, and the state after them.
 Way = tuple[tuple[int, ...], State]
-# Arguments that labels omit, so that all their values are tried. "connection" is among them since
-# only the step for connection 0 reveals that the model needs further connections.
+# A `Label` omits these arguments, so a step matches whatever their values. "connection" is included
+# since only trying the step for connection 0 reveals that the model needs more connections.
 VARIANT_ARGUMENTS = ("way", "which", "move", "message", "connection")
 DETOURS = 500  # how many states the search may visit beyond one for each step of the run
 # The most times that a run's final cycle is replayed. The compiled state also has flags for timer

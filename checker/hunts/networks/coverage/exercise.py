@@ -1,8 +1,8 @@
 """Count the moves, faults and handlers of one random run, and collect its evidence for warnings.
 
-A warning such as "LinkDown never happens" depends on all runs. So each run reports *claims*, which
-are such warnings, each with whether this run refutes it. Graphs differ from run to run, so the
-warnings name classes and kinds of move instead of nodes.
+A warning such as "LinkDown never happens" is true only if no run refutes it. So each run reports
+*claims*: pairs of a possible warning and whether this run refutes it. Graphs differ between runs,
+so warnings name classes and kinds of move rather than the graph's nodes.
 """
 
 from __future__ import annotations
@@ -81,7 +81,8 @@ def exercise_of(
     for action, count in actions.items():
         if name := FAULT_NAMES.get("fail" if action.startswith(CRASH_IN_HANDLER) else action):
             faults[name] += count
-    # Count restarts too: a crash in `start`, or a second crash in one step, has no step of its own.
+    # There were at least as many crashes as restarts. That catches crashes without a step of their
+    # own: one in `start`, or a second in one step.
     faults |= Counter(crashes=actions["recover"] + actions[CRASH_IN_HANDLER + "recover"])
     moving = {
         each for each in actions if each.removeprefix(CRASH_IN_HANDLER) in ("call", *MOVE_NAMES)
@@ -140,14 +141,15 @@ def relapse_warning(name: str) -> CodedWarning:
 def activity_claims(
     running: RunningNetwork, run: FastRun, topology: Topology | None
 ) -> Iterator[Claim]:
-    """Yield the claims that no step happens, and that the largest component gets no message.
+    """Yield claims for two warnings: no step happens, and the largest component gets no message.
 
-    A real topology has isolated nodes. If the protocol's root is isolated, nothing is tested.
+    The second matters if a given graph is disconnected: a protocol whose root is isolated does next
+    to nothing.
     """
     layout = running.layout
     receivers = {name for name, event in layout.handler_calls.counts if event == "receive"}
-    # A run without steps still refutes the warning if it delivered synchronous messages. So does a
-    # run that a constraint cut short, which gets its own warning.
+    # Synchronous deliveries also refute "no step happens". So does being cut short by a constraint,
+    # which has its own warning.
     yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
     if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
         is_left_out = group.isdisjoint(layout.nodes)  # by the model's function
@@ -180,7 +182,7 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
     def never_happens(key: Key) -> CodedWarning:
         action, nodes, _ = key
         name = move_name(key)
-        # A node outside the graph, such as a phone, is the same in every run.
+        # Name the node if it is outside the graph, such as a phone, since every run has it.
         if nodes and nodes[0] not in running.graph and action not in ("call", "act", *actions.bare):
             name += f" of {nodes[0]}"
         text = f"the move {name} never happens: it was not enabled in any run that tried it"

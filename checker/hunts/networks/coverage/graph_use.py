@@ -1,9 +1,9 @@
 """Detect whether the user's function that builds a network ignores its `graph` argument.
 
-Comparing two built networks is not enough. Even with the same nodes and links, a network may hold
-the graph in a controller's table or in a property. So the function gets a stand-in that supports no
-operation. If the function still builds its usual network, and keeps no reference to the stand-in,
-it ignores the argument.
+Building it on two graphs and comparing the links is not enough: the graph may be used only in a
+controller's table or in a property. So the function is called with a stand-in that raises on any
+use. It ignores the argument if it still builds its usual network, and keeps no reference to the
+stand-in.
 """
 
 from __future__ import annotations
@@ -46,9 +46,7 @@ class UnusableNumber(Unusable):
 
 
 def built_graph(network: Network) -> Graph:
-    """Return the network's initial graph. Malformed links are skipped; the compiler reports
-    them.
-    """
+    """Return the network's initial graph, skipping malformed links for the compiler to report."""
     graph: nx.Graph[str] = nx.empty_graph(map(str, network.initial_nodes()[0]))
     for link in network.initial_links():
         if isinstance(link, tuple | list | set | frozenset) and len(ends := {*map(str, link)}) == 2:
@@ -107,7 +105,7 @@ def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple
         for name, argument in arguments_of(factory.name, factory.function, hunt.params).items():
             if type(argument.value) is not int or not reads_number(hunt, hunt.params, name):
                 continue
-            # The function may need the number only for some shapes.
+            # Try several graphs, since the function may use the parameter only for some shapes.
             graphs = map(hunt.sample, [*hunt.nodes[:PROBED_SIZES], hunt.nodes[-1]])
             if not any(reads_number(hunt, hunt.arguments(graph), name) for graph in graphs):
                 text = f"{name} has no effect beside a graph; leave it out"

@@ -1,12 +1,12 @@
 """Find mistakes in the user's code that random runs would miss, by a few closely watched steps.
 
-Random runs (a *hunt*) call handlers and properties as plain Python. So they would not notice a node
+Random runs (a *hunt*) call handlers and properties as plain Python. They would not notice a node
 that changes a shared argument, or a property that reads the objects passed to `Network` instead of
-the current state. In a *rehearsal*, one small network first takes a few steps under the *guards*,
-the purity checks of an exhaustive search. The seeds are fixed, so every process finds the same
-warnings.
+the current state. So a *rehearsal* comes first: one small network takes a few steps under the
+*guards*, the purity checks of an exhaustive search. Its seeds are fixed, so every process finds the
+same warnings.
 
-A few steps cannot show that something never happens. `exercise.py` gathers that from all runs.
+Warnings that something never happens need all runs, and come from `exercise.py`.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
             found = [*stale_reads(running.layout), *code.builder.guards.warnings()]
             if code.builder.lowering is not None:
                 found += code.builder.lowering.own_warnings()
-        # A sample of orders is enough for a hunt; see `property_orders.py`.
+        # Drop the warning that only some set orders were tried, as a hunt only samples anyway.
         yield from (text for text in found if not isinstance(text, AgreeingOrders))
         is_read |= running.layout.reads_clock()
     with launcher.guarding():

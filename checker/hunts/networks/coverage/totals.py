@@ -34,7 +34,7 @@ class RunCoverage:
     handlers: Counter[str] = field(default_factory=Counter)
     largest: RunSize = field(default_factory=RunSize)
     notes: set[str] = field(default_factory=set)
-    # By attribute, the repeats of a move after which it still grew.
+    # By node attribute: the most repeats of one move after which it was still growing.
     still_growing: Counter[str] = field(default_factory=Counter)
     longest_pause: int = 0  # in microseconds if `is_timed`, or else in rounds of timers
     young_runs: int = 0  # runs with a truncated long pause; the name is a published JSON key

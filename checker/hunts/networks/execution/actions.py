@@ -118,7 +118,7 @@ class Actions(dict[Key, list[SparseAction]]):
             require_node(name, layout.nodes, "a move")
 
     def numbered_key(self, move: Any) -> Key:
-        """Return a move's key. A Partition is keyed by its position, as its groups vary by
+        """Return a move's key. A Partition's key is its position, since its groups vary by
         graph.
         """
         if isinstance(move, Partition):
@@ -266,9 +266,7 @@ class Actions(dict[Key, list[SparseAction]]):
             yield from self.move_actions(move, layout.optional_move_cost())
 
     def is_refused(self, call: Key, state: SparseState) -> bool:
-        """Return whether a move's function declines `call`. Asking is cheaper than building a
-        step.
-        """
+        """Return whether a move's function declines `call`, without the cost of building a step."""
         layout = self.layout
         for move in self.optional[call]:
             slot = self.input_slot(move)

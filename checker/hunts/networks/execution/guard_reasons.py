@@ -63,8 +63,8 @@ def why_guarded(
 def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[CodedWarning]:
     """Return a warning for each kind of place where the checker cannot control a set's order.
 
-    The warnings give only the cause. Their usual consequence and advice may not apply under the
-    guards.
+    Each warning only names the cause. It omits the usual consequence and advice, which may be wrong
+    under the guards.
     """
     worded = {kind.reworded(CAUSES[kind]): at for kind, at in places.items() if at}
     return holes.describe(worded, unreadable)

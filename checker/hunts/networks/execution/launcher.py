@@ -74,7 +74,8 @@ from .guard_reasons import class_change, why_guarded
 from .running_network import RunningNetwork
 from .watching import CallWatch, NeedsGuards, audit
 
-# Properties get unshared copies of nodes from the start, so that no run asks for a rebuild.
+# Assume from the start that properties change their arguments, and give them copies. Discovering
+# that during a run would force a rebuild of the model.
 OWN_COPIES = Learned(properties_change_arguments=True)
 MAX_NAMESAKES = 64  # a `ModelCode` is replaced after more redefinitions of one class than this
 MAX_KINDS_OF_CODE = 16  # the most cached `ModelCode`s; each call of a model may define new classes
@@ -123,7 +124,7 @@ class UnwatchedClasses(ClassNodes):
 
 class UnlinkedCompiler(NetworkCompiler):
     def linkable_pairs(self, nodes: Iterable[str]) -> list[tuple[str, str]]:
-        """Return no pairs, since each run builds its own links. 3,000 nodes have nine million."""
+        """Return no pairs: each run builds its own links, and 3,000 nodes would have 9 million."""
         return []
 
 
@@ -210,7 +211,7 @@ class ModelCode:
         return [*set_warnings(classes.network, nodes, classes.guards.shared.scan, **options)]
 
     def warn_of_samples(self) -> None:
-        """Record a warning for each newly met set of which the runs can try only some orders."""
+        """Warn of each new place where the runs try only some iteration orders of a set."""
         steps = self.builder.guards.steps
         places = steps.sampled_sets | steps.unsettled_sets
         executed: Collection[int] = ()
@@ -230,8 +231,8 @@ class ModelCode:
         states = network.initial_nodes()
         chosen = states[scripts.choose(states) if len(states) > 1 else 0]
         validate_nodes(chosen)
-        # Keep one initial state for each combination of node classes. The states that were not
-        # chosen matter only because their classes decide which state variables exist.
+        # Besides the chosen initial state, keep one for each other combination of node classes.
+        # They never run, but their classes decide which state variables exist.
         by_classes = {tuple(map(kind_of, nodes.values())): nodes for nodes in states}
         del by_classes[tuple(map(kind_of, chosen.values()))]
         states = [chosen, *by_classes.values()]
@@ -310,9 +311,7 @@ class Launcher:
         return launcher
 
     def with_guards(self, reason: str | None) -> Launcher:
-        """Return a copy whose runs use the guards instead of live nodes, unless `reason` is
-        None.
-        """
+        """Return a copy whose runs use the guards for `reason`. None leaves them optional."""
         launcher = copy(self)
         launcher.guarded_because = reason
         return launcher
@@ -320,8 +319,8 @@ class Launcher:
     @contextmanager
     def guarding(self, code: ModelCode | None = None) -> Iterator[None]:
         """Isolate the model's code, and then verify that it has changed nothing outside itself."""
-        # Keep the clocks redirected only if no move or frozen node uses a clock, since the guards
-        # would not recognize the replacement.
+        # Leave the clock functions patched for the whole block, unless a move or frozen node may
+        # use one: the guards would not recognize a patched clock.
         keeps_clocks = code is not None and code.has_clock and code.trusts_moves
         with self.system.imports(), redirections().held() if keeps_clocks else nullcontext():
             try:
@@ -378,7 +377,8 @@ class Launcher:
             next(scripts.runs(choices))
             guarded_because = code.guarded_because or self.guarded_because
             seed = self.clock_seed
-            if code.has_clock and not seed:  # leave `rng` as is, in case no clock is read
+            # Use a copy of `rng`, so that a run that reads no clock is unaffected.
+            if code.has_clock and not seed:
                 seed = draw_seed(copy(rng))
             layout = code.layout(network, scripts, is_live=guarded_because is None, clock_seed=seed)
             monitors = RunMonitors(layout, [*self.properties(layout, code)])
@@ -406,7 +406,7 @@ class Launcher:
 def only_samples(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
     """Warn that only some orders of a set are tried, once for each place in the code.
 
-    Places are not combined, so that the texts do not depend on the order of seeds.
+    One warning for all places would have a text that depends on which seeds ran first.
     """
     return (sample_warning([place]) for place in places.get(SOME_ORDERS, ()))
 

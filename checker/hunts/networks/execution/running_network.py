@@ -49,7 +49,7 @@ from .actions import Actions, Key
 LOCAL_ACTIONS = frozenset({"deliver", "timeout", "act"})  # they change no link, and crash no node
 # For each action, the node's method that lists the timers or actions to choose from.
 QUERIES = {"timeout": "timers", "early": "timers", "act": "actions"}
-# How many steps a `PendingCrash` waits for a handler that sends. It can interrupt no other handler.
+# A `PendingCrash` can interrupt only a handler that sends. It waits this many steps for one.
 CRASH_STEPS = 8
 WHOLE_STARTS = 3  # the runs with no crash in `start`, for each run with such a crash
 # A crash never interrupts these actions: most call no handler, and the rest are crashes themselves.
@@ -102,7 +102,7 @@ class RunningNetwork:
         self.pending_crash: PendingCrash | None = None
         self.is_calm = False  # whether the optional moves are over
         self.cut_offs = CutOffs()
-        # Whether the constraint has stopped a step in this state, which is then not a final one.
+        # Whether a step was cut off in this state. If so, the state does not count as final.
         self.is_cut_off = False
         self.last_cut_off = -1  # the number of steps taken before the latest cut-off
 
@@ -142,8 +142,8 @@ class RunningNetwork:
                 if cut:
                     return cut[0]
             if (layout.observers or self.synchronous) and layout.tried((False, True))[0]:
-                # Only observers and synchronous receivers can see the order of starts. Shuffle
-                # once, since a choice for each node would take cubic time.
+                # Shuffle the start order, which observers and synchronous receivers can see. One
+                # seeded shuffle avoids a choice per node, which would take cubic time.
                 Random(bytes(layout.tried(range(16))[0] for _ in range(4))).shuffle(names)
             for order in names, names[::-1]:  # a synchronous receiver may defer in one order
                 for branch in layout.begin_step(self.state).start(order):
@@ -236,15 +236,13 @@ class RunningNetwork:
         return is_taken
 
     def is_idle(self, after: SparseState) -> bool:
-        """Return whether a step has changed nothing, which leaves the network at rest."""
+        """Return whether `after` equals the current state, so that the step has changed nothing."""
         before = self.state
         touched = [name for name in (*after, *before) if after[name] is not before[name]]
         return all(value_form(after[name]) == value_form(before[name]) for name in touched[::-1])
 
     def cuts_off(self, after: SparseState, changed: Collection[Part]) -> bool:
-        """Return whether `after` exceeds the bounds, and record the step's handlers in
-        `cut_offs`.
-        """
+        """Return whether `after` exceeds the bounds. Record the step's handlers in `cut_offs`."""
         calls = self.cut_offs.calls("", self.layout.handler_calls.of_step or ())
         self.cut_offs.made.update(calls)
         if self.is_out_of_bounds(after, changed):
@@ -359,7 +357,7 @@ class RunningNetwork:
         self.judgement.end(reason)
 
     def end_at_rest(self) -> None:
-        """End the run in a quiescent state. Judge it only if no step was cut off there."""
+        """End the run, and check the final state's properties unless a step was cut off there."""
         if not self.is_cut_off and not self.has_ended:
             self.monitors.judge_final(self.state, len(self.steps))
         self.end(Ending.CONSTRAINT if self.is_cut_off else Ending.REST)

@@ -1,13 +1,13 @@
-"""Call handlers that may not be deterministic quickly, while watching each call for impurity.
+"""Check cheaply, during random runs, that handlers are pure if static analysis cannot prove it.
 
-One use of `ipaddress`, or an `open` that never runs, keeps static analysis from proving a class
-pure. An exhaustive check then uses the *guards*: it copies the node, and runs each call twice.
-Random runs instead call the handler once on the *live* (uncopied) node, under the same profile
-hook, and draw the order of each set. `audit` later detects nondeterminism by giving a new node the
-same inputs.
+One use of `ipaddress`, or an `open` that never runs, is enough to defeat that analysis. An
+exhaustive check then uses the slow *guards*: it copies the node, and runs each call twice under a
+profile hook. Random runs instead call the handler once on the *live* (uncopied) node, with the same
+hook, and iterate over each set in a random order. `audit` later detects nondeterminism by giving a
+new node the same inputs.
 
-If watching is not enough, the run starts again under the guards. That is decided anew for each
-seed, since a run must not depend on the process's earlier seeds.
+If a call needs more than this, the run starts again under the guards. Each seed decides that anew,
+since a run must not depend on earlier seeds.
 """
 
 from __future__ import annotations
@@ -50,9 +50,9 @@ class DrawnOrders(BuiltOrders):
         if usage is Usage.SENDING and not observes_sends(effects.definition, type(effects.node)):
             return sorted(members, key=self.sort_key)
         ordered = super().ordered(source, members, usage, frame)
-        # Ask for the guards if this event may not choose orders, or if the order was only assumed
-        # not to matter. That assumption is safe for a newly built set but not for a stored one, and
-        # the two look alike here.
+        # Fall back on the guards if this kind of event cannot vary a set's order, or if the order
+        # was assumed not to matter. That assumption holds only for newly built sets, and this code
+        # cannot tell them from stored ones.
         if self.has_assumed or effects.event not in MAY_ORDER:
             self.doubt = self.doubt or f"a set is iterated at {place_of(frame)}"
         return ordered
@@ -81,7 +81,7 @@ class CallWatch:
     def __init__(self, guards: Guards, is_hooked: bool) -> None:
         self.guards = guards
         self.is_hooked = is_hooked
-        # Why the guards are needed; stored, as steps catch exceptions.
+        # Why the guards are needed. It is stored too, since a step may swallow `NeedsGuards`.
         self.doubt: str | None = None
         self.unsettled: set[str] = set()  # where a set had orders that no seed draws
 
@@ -98,8 +98,8 @@ class CallWatch:
         finally:
             ORDERS.reset(outer)
             for place, usage, size in orders.loops:
-                # Large sets get only rotated orders. Those suffice for a fold or a broadcast, but
-                # not for an unknown use.
+                # For a large set, only rotations of one order are tried. That suffices for a fold
+                # or a broadcast. Record any unknown use, for a warning.
                 if size > MAX_PERMUTED and usage is Usage.UNKNOWN:
                     self.unsettled.add(place)
             if orders.doubt is not None:

@@ -1,12 +1,14 @@
 """Pass the nodes of a random run to the user's properties, without letting those change the run.
 
 Copying each node for each call would cost more than the run. So a property is *lent* the *live*
-nodes, the very objects that handlers change. But even `node.table[key]` writes, if the table is a
-`defaultdict`. So the fields that a property can reach are compared after every call. A changed node
-is rebuilt by replaying its inputs, and that property gets copies from then on. The repair draws no
-random number, so the run is the same as with copies from the start.
+nodes, the very objects that handlers change. It may change them by accident: even reading
+`node.table[key]` writes to a `defaultdict`.
 
-The same comparison tells when a step has changed nothing that the properties read.
+So the fields that a property can reach are compared before and after every call. If a node has
+changed, it is rebuilt by replaying its inputs, and that property gets copies from then on. This
+repair draws no random number, so the rest of the run is unaffected.
+
+Comparing the same fields across a step also shows whether the properties need to be called again.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ def is_record(value: Any) -> bool:
 
 class QuickWire(Wire):
     def record(self, noun: str, original: Any, packed: Any) -> None:
-        """Skip comparing copies with originals, since the replay of a failure uses copies too."""
+        """Skip the check that a copy equals its original: a failure's replay uses copies too."""
 
     def pack(self, message: Any, noun: str = "message") -> Any:
         if (
@@ -186,7 +188,7 @@ class Borrower:
                 self.look_for_write(state, used)
         if self.copied:
             self.copying_calls += 1
-            if self.copying_calls.bit_count() == 1:  # ever more rarely, since it takes another copy
+            if self.copying_calls.bit_count() == 1:  # only at powers of two, as it needs a copy
                 for state in self.copied:
                     self.look_for_write(state, self.copies[state.name])
             self.copied.clear()
@@ -220,9 +222,7 @@ class FieldWatch:
         self.fingerprints.clear()
 
     def is_unchanged(self, name: str, node: Any) -> bool:
-        """Return whether the node's watched fields are the same as at the previous call for
-        `name`.
-        """
+        """Return whether the watched fields of node `name` are the same as at the last call."""
         key: Hashable
         if type(node) is not LiveState:
             key = node_identity(node)

@@ -1,11 +1,11 @@
 """Notice a routing loop in the step that closes it, however large the network is.
 
-The property `acyclic` reads all nodes, so among 200 nodes it is called only once in 200 steps. Most
-loops are gone by then. But a new loop must pass through a node whose next hop has just changed. So
-it is enough to ask the changed nodes for their next hops, and to follow the stored hops from there.
-If routes depend on a destination, each destination is followed separately.
+The property `acyclic` reads all nodes, which is slow. Among 200 nodes it would be called only once
+in 200 steps, and miss most loops. But a new loop must pass through a node whose next hop has just
+changed. So this module stores all next hops, updates those of the changed nodes, and follows the
+hops from there, separately for each destination.
 
-This module only says when to call the property, which still gives the verdict.
+If it suspects a loop, the property is called at once, and gives the verdict.
 """
 
 from __future__ import annotations
@@ -83,8 +83,9 @@ class LoopWatch:
             try:
                 return self.store({"name": name, "node": node}) is True
             except Exception:
-                # Fall back on calling the property, which will report any error. Reading a clock
-                # also raises here, and means that hops can change without a step.
+                # Fall back on calling the property, which will report any error. That also covers
+                # hops that depend on a clock, and so can change without a step: reading a clock
+                # raises here.
                 return False
 
     def any_goes_astray(self) -> bool:

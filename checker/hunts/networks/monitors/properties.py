@@ -154,7 +154,8 @@ class WatchedProperty(RunProperty):
     ) -> Iterator[tuple[Chosen, bool | str]]:
         """Yield (chosen nodes, result) for each call that `changed` may affect.
 
-        All calls are repeated if the previous iterator was not exhausted.
+        If the previous iterator was abandoned early, it may have skipped calls, so all are
+        repeated.
         """
         reads = self.reads
         if changed is None or reads is None or not reads.isdisjoint(changed):
@@ -204,7 +205,7 @@ class WatchedProperty(RunProperty):
         return self.witness is not None and self.witness.isdisjoint(changed)
 
     def choices_with(self, changed: Collection[Part]) -> Iterator[tuple[Any, ...]]:
-        """Yield the choices of nodes for the ranging parameters that include a changed one."""
+        """Yield each choice of nodes for the parameters in which at least one node has changed."""
         options = [*self.ranging.values()]
         for position, candidates in enumerate(options):
             # Sorted, so that every process finds the same violation first.

@@ -9,8 +9,8 @@ marks, unless some slot has a mark that forbids it. A search thus needs only eac
 rewrites, which it can cache.
 
 A `Renumbering` follows the rules. It may reduce the distance between two numbers to just "far
-apart". A step that brings them closer then has two results: still far apart, or no longer. So a
-step's successors are a list, `form.all(fire(model, step, state))`.
+apart". A step that brings them closer can then have several results: still far apart, or at some
+small distance. So a step's successors are a list, `form.all(fire(model, step, state))`.
 
 Whoever supplies a normal form must show that it preserves the steps and the properties.
 """

@@ -96,8 +96,8 @@ class SampledRun:
     def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
         """Take a random step, and return whether any was enabled.
 
-        Steps are drawn until one is enabled. The probabilities are the same as if all steps had
-        been evaluated first.
+        Steps are drawn until one is enabled, and only the drawn steps are evaluated. The
+        probabilities are the same as if all steps had been evaluated first.
 
         A handler call has one step for each outcome. The draw includes the first, and the later
         ones that this search has seen enabled. `later_outcomes` maps those to the first. If all

@@ -41,8 +41,8 @@ class Failure:
 
     property: str
     violation: Violation
-    # True if the failure is only suspected: the network was still busy when the run ended, but no
-    # fair cycle proved that it stays so.
+    # True if the failure is not proved. Usually the network was still busy when the run ended, and
+    # no fair cycle was found. A property that reads a clock may also yet become true.
     is_suspected: bool = False
 
     def kind(self) -> tuple[str, str]:

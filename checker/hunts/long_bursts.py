@@ -1,9 +1,9 @@
 """Choose which random runs repeat one action about a thousand times, and when they stop.
 
 Real queues often hold about a thousand items, so it takes such a *long burst* to overflow one. A
-long burst costs as much as a hundred usual runs. So only one is made for each *pattern* of
-repetition, such as publishing while a peer is away. It ends early if no node's data is still
-growing, and it has passed every known size limit in the user's code.
+long burst costs as much as a hundred usual runs. So bursts are planned for each *pattern* of
+repetition, such as publishing while a peer is away, and not for each size limit in the user's code.
+A burst ends early if no node's data is still growing, and no known limit lies ahead.
 """
 
 from __future__ import annotations

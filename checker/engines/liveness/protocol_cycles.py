@@ -15,7 +15,8 @@ def count_cycles(search: Search) -> tuple[list[int], int, int]:
     """Classify the strongly connected components (SCCs) that the nodes' own steps form.
 
     A *move* is a step of the environment. An SCC is unfair if a slot (state variable) has pending
-    work in all its states, and none of its steps processes (*serves*) that work. Returns:
+    work in all its states, and none of its steps processes (*serves*) that work. The model's
+    `unfair_slots` are exempt. Returns:
 
     * the states of the SCCs in which no move remains;
     * `unfair_cycles`, the number of those SCCs that are unfair;

@@ -5,7 +5,8 @@ It finds the same states in the same order as the plain search in `checker/engin
 state is a *row*, with one value id per *slot* (state variable). Three things save time:
 
 * Each step's results are cached in the tables of `memo_tables.py`.
-* A predicate is checked in a new state only if the last step may have changed a slot that it reads.
+* In most new states, a predicate is checked only if the last step may have changed a slot that it
+  reads. The previous state has passed the other predicates.
 * The inner loop runs as native code, if the extension is built.
 
 At given numbers of states (*milestones*), a callback may stop this search and *hand over* to a
@@ -84,7 +85,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         first: bool,
         context: SearchContext = NO_CONTEXT,
     ) -> None:
-        """Set up the search. With `first`, it stops at a violation that decides the whole check."""
+        """Set up the search. With `first`, it stops once violations or goals decide the check."""
         MemoTables.__init__(self, model)
         self.predicates = PredicateMemos(self.values)
         self.context = context

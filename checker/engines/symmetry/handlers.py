@@ -156,8 +156,8 @@ class HandlerCheck(Equivariance):
             raise SymmetryUnavailable(
                 "a monitor or a synchronous link sees that IN_RANGE sends in the order of names"
             )
-        # Keep the order of the sends if a monitor could see it: one that observes sends, and also
-        # receives a `Note` from this call.
+        # Keep the order if this call gives a monitor a `Note`, and the order of some sends can be
+        # observed. The monitor might then see where the `Note` comes among those sends.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )

@@ -72,9 +72,10 @@ def doubt_of_weights(rows: Rows) -> str | None:
 def may_be_contacts(rows: Rows) -> bool:
     """Return whether the rows may have the form `time a b`, rather than `a b weight`.
 
-    The sign is that the last two columns share values. That can also happen by chance, when a
-    weight equals a node's number. So if the first column also looks like nodes, at least half of
-    those values must be shared, and one must be missing from the first column.
+    The sign is that the last two columns share values which the first lacks. That can happen by
+    chance: a sorted list of links lacks its highest nodes in the first column, and a weight may
+    equal such a node. So if the first column also looks like nodes, the last two must share at
+    least half of their values.
     """
     firsts, seconds, thirds = map(set, zip(*rows, strict=True))
     shared = seconds & thirds

@@ -83,7 +83,10 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
 
 
 def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
-    """Return a node name whose end was dropped as a comment, such as `Rack #A`, or None."""
+    """Return a possible node name whose end was dropped as a comment, or None.
+
+    For example, `Rack #A` would merge with `Rack #B`.
+    """
     originals = text.splitlines()
     for line in links:
         original = originals[line.number - 1]

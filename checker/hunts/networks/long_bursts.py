@@ -214,7 +214,9 @@ class LongBurstHunter:
             return True
 
         last = recipe._replace(sequel=recipe.sequel[-1:])
-        with shrinking():  # try without the moves after the burst, then with only the last
+        # Try without the moves after the burst, then with only the last of them. A failure ends
+        # those moves, so the last is its likeliest cause.
+        with shrinking():
             for shorter in (last._replace(sequel=()), last)[: len(recipe.sequel)]:
                 if fails(length, shorter):
                     recipe = shorter

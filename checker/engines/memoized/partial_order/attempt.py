@@ -116,7 +116,7 @@ class ReductionAttempt:
 
 
 def is_decided(full: MemoizedSearch, result: Exploration) -> bool:
-    """Return whether `result` is complete, or has a violation that would end the search `full`."""
+    """Return whether `result` is complete, or has traces that would end the search `full`."""
     return result.complete or (full.first and is_outcome_decided(full.model, result.paths))
 
 

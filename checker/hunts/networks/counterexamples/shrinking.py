@@ -1,9 +1,9 @@
 """Shrink a failing random run of a user's network: first its nodes, then moves, links and steps.
 
 An *edit* deletes or merges nodes, or drops links, steps or *moves* (actions of the environment,
-such as a link failure). The edited run is executed, skipping any step that has become disabled, and
-is kept if it fails in the same way. Edits can get stuck in a local minimum, so the shrinker also
-*hunts*: it tries new random runs on fewer nodes.
+such as a link failure). The edited run is executed, skipping any step that has become disabled. It
+is kept if it is smaller and fails in the same way. Edits can get stuck in a local minimum, so the
+shrinker also *hunts*: it tries new random runs on fewer nodes.
 
 A shrunk graph must look like a generated one, since the model may rely on that. So it is connected,
 has one of the `shrunk_sizes`, and has nodes named from n00 in their former order. If the user gave
@@ -306,7 +306,7 @@ def after_moves(start: Graph, moves: Iterable[GraphStep]) -> Graph:
 
 
 def opened_link(move: GraphStep, graph: Graph) -> Link | None:
-    """Return the link that a move adds between two nodes of `graph`, or None."""
+    """Return the link that a move adds to `graph`, or None. A model may have nodes outside it."""
     if move.action not in ("up", "walk"):
         return None
     who = move.nodes[0]

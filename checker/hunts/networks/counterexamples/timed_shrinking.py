@@ -9,8 +9,8 @@ time:
 * A candidate counts as failing if the property is still false after one *span* (eight or more
   rounds of timers), even if the deadline is far later.
 
-The last shortcut can mistake a slow run for a failing one. So the result is checked against the
-real limits. If it passes, shrinking is repeated with longer waits.
+The last shortcut can mistake a slow run for a failing one. So the shrunk run is repeated under the
+real limits. If it no longer fails, shrinking starts again with longer waits.
 """
 
 from __future__ import annotations
@@ -80,9 +80,9 @@ class TimedShrinker(Shrinker):
     def close_sooner(self) -> None:
         """Make a run that ends in a cycle reach that cycle sooner after its last move.
 
-        Random delays keep states from repeating. So only the first steps keep theirs, and the rest
-        get fixed delays. If the failure disappears, twice as many steps are kept. Doubling takes
-        few tries, so no budget applies.
+        Random delays keep states from repeating. So only the first steps after that move keep
+        theirs, and the rest get fixed delays. Each further try keeps twice as many steps, since the
+        failure may need their delays. Doubling takes few tries, so no budget applies.
         """
         run = self.best
         if run.loop is None or self.is_small_enough():

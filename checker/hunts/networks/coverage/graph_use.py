@@ -1,9 +1,9 @@
 """Detect whether the user's function that builds a network ignores its `graph` argument.
 
-Building it on two graphs and comparing the links is not enough: the graph may be used only in a
-controller's table or in a property. So the function is called with a stand-in that raises on any
-use. It ignores the argument if it still builds its usual network, and keeps no reference to the
-stand-in.
+Building on two graphs and comparing the links is not enough: the graph may be used only in a
+controller's table or in a property. So the function is called with a stand-in that raises if it is
+indexed, iterated, compared or printed. The function ignores the argument if it still builds its
+usual network, and keeps no reference to the stand-in.
 """
 
 from __future__ import annotations

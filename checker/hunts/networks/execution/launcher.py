@@ -311,7 +311,10 @@ class Launcher:
         return launcher
 
     def with_guards(self, reason: str | None) -> Launcher:
-        """Return a copy whose runs use the guards for `reason`. None leaves them optional."""
+        """Return a copy whose runs use the guards, for `reason`, instead of live nodes.
+
+        If `reason` is None, they use the guards only if the model's code requires that.
+        """
         launcher = copy(self)
         launcher.guarded_because = reason
         return launcher

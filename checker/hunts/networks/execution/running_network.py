@@ -357,7 +357,7 @@ class RunningNetwork:
         self.judgement.end(reason)
 
     def end_at_rest(self) -> None:
-        """End the run, and check the final state's properties unless a step was cut off there."""
+        """End the run in a quiescent state. Check that state unless a step was cut off there."""
         if not self.is_cut_off and not self.has_ended:
             self.monitors.judge_final(self.state, len(self.steps))
         self.end(Ending.CONSTRAINT if self.is_cut_off else Ending.REST)

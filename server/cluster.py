@@ -204,9 +204,7 @@ class Cluster:
         return bool(self.first_request(node)[0].failed_opens)
 
     def first_request(self, node: str) -> tuple[Change, Queue]:
-        """Return the link changes that the node's oldest request would make, and its other
-        requests.
-        """
+        """Return (the link changes that the node's oldest request asks for, its later requests)."""
         view = self.view
         return serve(node, self.requests[node], view.links[node], view.unreachable_from(node))
 
@@ -247,10 +245,9 @@ class Cluster:
         await self.broadcast("go", self.nodes)
 
     def split(self, change: Change) -> dict[str, Change]:
-        """Return each node's part of `change`, omitting the nodes that have nothing to handle.
+        """Split `change` into one part for each node that it affects.
 
-        `change.falls` lists the links that go down, as (node, peer). A pair is skipped if the node
-        no longer has that link.
+        If a link is to go down but the node has already lost it, the node is not told again.
         """
         falls = [pair for pair in change.falls if pair[1] in self.view.links[pair[0]]]
         parts = {name: local_change(change, falls, name) for name in self.nodes}

@@ -206,8 +206,7 @@ class Driver:
         """
         now = asyncio.get_running_loop().time()
         longest = self.timing.move_interval
-        # In an untimed model (`latency` is None), the move is due at once. In a timed model, a
-        # quarter of the moves are due at once.
+        # Moves are due at once in an untimed model, and a quarter of the time in a timed one.
         if not self.latency or self.rng.random() < 0.25:
             return now
         if longest is None:
@@ -220,8 +219,8 @@ class Driver:
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
         """Apply one of `options`, chosen at random. Return whether any move took place.
 
-        An *injection* is a move that only hands a node a message or an application action. If one
-        is chosen, each other node with an enabled injection gets its own at the same time, with
+        An *injection* is a move that only hands a node a message or an application action.
+        Injections may happen together: if one is chosen, each other node's injection joins it with
         probability 1/2.
         """
         # Choose a group first, then a move in it. Faults that count against the same limit form one
@@ -235,8 +234,8 @@ class Driver:
             for move in options
             if move.actor != first.actor and self.is_injection(move)
         }
-        # Run further injections only if `first` is one too. An injection resumes its node, which
-        # another kind of move may have paused to change its links.
+        # Never combine injections with another kind of move. That move may pause a node to change
+        # its links, and an injection would resume the node too early.
         others = [
             move
             for move in injections.values()

@@ -78,9 +78,11 @@ def line_codec(config: NodeConfig) -> LineCodec:
 class Timers:
     """A node's timers, by name. An expired timer stays *due* until the node has handled it.
 
-    If the node defers a timeout or does nothing on it, the timer is *idle* until the node's next
-    step. A run may end while timers are idle. An idle timer restarts only if `repeats_idle` is set:
-    a node that reads a real clock may react differently later.
+    A timer becomes *idle* if the node defers or ignores its timeout. It stays idle until the node's
+    next step, and does not keep the run going.
+
+    With `repeats_idle`, idle timers restart anyway. That is for nodes that read a real clock, and
+    so may react differently later.
     """
 
     def __init__(self, on_due: Callable[[], object], rng: Random, repeats_idle: bool) -> None:
@@ -95,7 +97,9 @@ class Timers:
 
     @property
     def is_busy(self) -> bool:
-        """Whether a timer is running that is not idle, and so keeps the run going."""
+        """Whether a running timer keeps the run going. A timer whose timeout did nothing does not
+        count.
+        """
         return not self.idle.issuperset(self.running)
 
     def next_due(self) -> str | None:
@@ -223,11 +227,10 @@ class NodeLoop(ABC):
     # ---- Handlers --------------------------------------------------------------------------------
 
     def catching(self, action: Callable[..., Any], *arguments: Any) -> Any:
-        """Call `action(*arguments)` and return its result. If it raises, report that and return
-        None.
+        """Return `action(*arguments)`. If it raises, report the error and return None.
 
-        First, if the node is not paused, send any pending initial messages and start the node if
-        needed. In a run with a driver, `action` is skipped once any handler has raised.
+        An unpaused node first finishes starting up, which includes sending its initial messages. In
+        a run with a driver, `action` is skipped once any handler has raised.
         """
         try:
             while self.initial_sends and not self.is_paused:
@@ -341,11 +344,10 @@ class NodeLoop(ABC):
             self.notify_driver(has_actions=has_actions)
 
     def deliver_next(self, link: Link) -> bool:
-        """Deliver one message from a link's inbox, and return whether a message was consumed.
+        """Deliver one message from a link's inbox, and return whether a message left the inbox.
 
-        A message is also consumed, without a handler call, if a partition blocks its sender or it
-        is lost at random. On an unordered channel, messages behind a deferred one are tried too.
-        The link's first `stale_count` messages were sent before a graceful close.
+        The message may be dropped instead, by a partition or a random loss. On an unordered
+        channel, a deferred message does not hold up those behind it.
         """
         # A link that is down delivers nothing, even before the node has detected that.
         if not link.inbox or not link.up:
@@ -404,10 +406,9 @@ class NodeLoop(ABC):
         self.timers.update(ranges, since)
 
     def reset_peer_timer(self, other: str) -> None:
-        """Cancel the node's timer whose name is that of the peer `other`, if there is one.
+        """Cancel the timer named after the peer `other`, so that `update_timers` restarts it.
 
-        This is called on each message to or from that peer, and `update_timers` then restarts the
-        timer. In timed mode, timers are left alone.
+        This happens on each message to or from that peer, except in timed mode.
         """
         if other in self.timers.running and other != self.name and not self.latency:
             self.timers.cancel(other)
@@ -415,8 +416,8 @@ class NodeLoop(ABC):
     def fire_timer(self, name: str) -> None:
         """Call the node's `timeout` handler for the expired timer `name`.
 
-        In timed mode, a deferred timer stays due. Timers that the handler starts count from this
-        timer's deadline, so that periodic timers do not drift, unless the node reads a clock.
+        In timed mode, a deferred timeout stays pending. Also, new timers normally count from this
+        timer's deadline, so that periodic timers do not drift.
         """
         deadline = self.timers.due[name]
         effects = self.node.fire_timer(self.rng.choice, name)
@@ -425,7 +426,7 @@ class NodeLoop(ABC):
         # If the node reads a clock, count from now. Counted from the deadline, a timer of 5 s could
         # fire after only 4.999 s by that clock.
         since = deadline if self.latency and not self.node.has_read_clock else None
-        # Without a step, the timer is set aside as idle until the node's next step.
+        # If the timeout did nothing, ignore this timer until the node's next step.
         if not self.apply(effects, since):
             self.timers.idle.add(name)
 

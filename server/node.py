@@ -37,7 +37,7 @@ class SocketNode(NodeLoop):
 
     @abstractmethod
     def attach(self, wire: Connection) -> bool:
-        """Adopt a socket, and return False if the node already knew of its link."""
+        """Adopt a socket, and return whether its link is new to the node."""
 
     @abstractmethod
     def connection_lost(self, wire: Connection) -> None: ...
@@ -144,7 +144,8 @@ class SocketNode(NodeLoop):
             return
         if other == self.name or other not in self.layout.nodes:
             raise ValueError(f"expected the name of another node, got {show(other)}")
-        # A peer may restore a lost link, unless a driver owns the links or we closed it on purpose.
+        # Refuse a peer's redial if a driver controls the links, or if this node closed the link on
+        # purpose.
         if greeting.get("redial") and (self.run or other in self.closed_peers):
             wire.ignore_input()
             wire.transport.close()
@@ -197,7 +198,7 @@ class SocketNode(NodeLoop):
 
     def driver_lost(self, wire: Connection) -> None:
         if wire is self.driver:
-            self.is_paused = True  # nobody would collect its growing log
+            self.is_paused = True  # without the driver, nobody would collect the node's log
 
     def adopt_driver(self, wire: Connection, do: str, arguments: dict[str, Any]) -> None:
         """Hand the node to a driver. Raises ValueError unless its first command begins a run.

@@ -56,10 +56,10 @@ def awaits_socket(node: SocketNode, peer: str) -> bool:
 
 
 def should_dial(node: SocketNode, peer: str) -> bool:
-    """Return whether the link to `peer`, a neighbour in the initial state, must be dialled.
+    """Return whether to dial `peer`, a neighbour in the initial state.
 
-    It must if it was never connected, or if it was lost and no driver is in charge. It is not
-    redialled if the node closed it on purpose, or while the node has requests pending.
+    Dial if the link was never connected. Also redial a link that broke, unless a driver is in
+    charge or the node has requests pending. A link closed on purpose stays closed.
     """
     is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.has_requests())
     return awaits_socket(node, peer) or (node.driver is None and is_lost)

@@ -45,8 +45,8 @@ class TcpCluster(Cluster):
     async def is_quiescent(self, reports: Mapping[str, Any]) -> bool:
         """Return whether the nodes are idle and have noticed every ended connection.
 
-        If the nodes are only waiting out a detection delay, end the wait for one of them, unless
-        the user has set `detection_delay`.
+        If only delayed `link_down` calls remain, release one early to save time. Delays that the
+        user set with `detection_delay` run in full.
         """
         if not await super().is_quiescent(reports):
             return False

@@ -35,7 +35,7 @@ class TcpLink(Link):
     is_dialled = False  # this node opened the connection, without a driver
     has_ended = False  # further sends are discarded
     is_drained = False  # the end of file has arrived
-    is_broken = False  # a suffix of the inbox is yet to be dropped
+    is_broken = False  # a fault may still drop the last messages in the inbox
     is_withheld = False  # `link_down` is held back for now
 
     def send(self, message: Any, codec: LineCodec) -> None:
@@ -152,9 +152,9 @@ class TcpNode(SocketNode):
         return bool(self.table.requests(self.name))
 
     def end_surplus(self, peer: str) -> None:
-        """End the oldest connection that `peer` opened, if it now has more than the model allows.
+        """If `peer` has opened more connections than the model allows, end the oldest.
 
-        The peer obeys that limit, so it must have given the old connection up.
+        The peer obeys that limit, so it must already have abandoned that connection.
         """
         live = [link for link in self.connections if link.peer == peer and not link.has_ended]
         accepted = [link for link in live if not link.is_dialled]

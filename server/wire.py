@@ -178,7 +178,9 @@ class LineCodec:
     def __init__(
         self, encode: Callable[[Any], Any], decode: Callable[[Any], Any], key: Callable[[Any], Any]
     ) -> None:
-        """`encode` turns a message into JSON data, `decode` does the reverse, and `key` gives a
+        """Create a codec with an empty cache.
+
+        `encode` turns a message into JSON data, and `decode` does the reverse. `key` returns a
         message's cache key.
         """
         self.encode = encode

@@ -71,10 +71,9 @@ class Queues:
         return lengths
 
     def key(self, slot: Slot, state: tuple[Any, ...]) -> QueueKey:
-        """Return the key that identifies the queue in `slot`, a FIFO slot that holds messages.
+        """Return the key of the FIFO queue in `slot`.
 
-        A TCP connection keeps its key when it ends, and when its messages move to another slot
-        because an older connection has ended.
+        A TCP connection always keeps the same key, even if it ends or its messages change slots.
         """
         if slot not in self.lanes:
             return self.fifo[slot]
@@ -85,11 +84,7 @@ class Queues:
         return QueueKey(self.slot[u, v], [n for n in numbers if n is not None][lane])
 
     def source(self, step: Step, state: tuple[Any, ...]) -> QueueKey | None:
-        """Return the key of the queue from which an enabled step takes a message, or None.
-
-        The queue is on a FIFO channel (`step.footprint.takes`), or else on an ended TCP connection
-        or an unordered channel (`step.serves`).
-        """
+        """Return the key of the queue from which an enabled step takes a message, or None."""
         if step.footprint.takes is not None:
             return self.key(step.footprint.takes, state)
         if step.serves in self.ended:
@@ -99,10 +94,9 @@ class Queues:
         return None
 
     def has_older_copy(self, step: Step, state: tuple[Any, ...]) -> bool:
-        """Return whether an enabled step delivers a message that is not the first of its queue.
+        """Return whether a step delivers a message while an older copy of it is still in flight.
 
-        That is possible only on an unordered channel, where equal messages form a queue. `latest`
-        is a message's deadline, so it is smaller for an older copy.
+        Only an unordered channel allows that. The older copy has the earlier deadline (`latest`).
         """
         if step.serves not in self.unordered:
             return False

@@ -87,7 +87,7 @@ def pytest_words(item: pytest.Item, path: Path) -> list[str]:
     # `-s` lets a breakpoint read from the terminal. The trace folder is joined to its flag by `=`,
     # or pytest would take it for a test path.
     words = [f"{item.path}{separator}{name}", "-s", f"--roamcheck-traces={path.parent}"]
-    if config.inipath is None:  # a trace's name has the test's path relative to rootdir
+    if config.inipath is None:  # keep the rootdir, since trace names depend on it
         words.append(f"--rootdir={config.rootpath}")
     for option, value in suite_defaults(config).items():
         words.append(suite_flag(option) if value is True else f"{suite_flag(option)}={value}")

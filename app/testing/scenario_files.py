@@ -38,11 +38,10 @@ class ScenarioFile(pytest.File):
             raise self.CollectError(str(error)) from None
 
     def _items(self, scenario: Scenario, expectation: Expectation) -> Iterator[pytest.Item]:
-        """Yield a test for each property that is listed, or is required and applicable.
+        """Yield the tests for `expectation`, one entry of the file's `expect` table.
 
-        `expectation` is one entry of the file's `expect` table: a protocol, a set of readings
-        (interpretations of the papers), and the verdicts that it lists. A required property that is
-        not listed must hold.
+        Each property that the entry lists gets a test of its verdict. Every other required property
+        must hold, if it applies.
         """
         protocol: str | Variant | None = expectation.protocol
         if is_variant_file(protocol):
@@ -106,8 +105,7 @@ class ScenarioItem(pytest.Item):
             message = failure.msg
         else:
             return
-        # Outside the `except` block, so that pytest does not print the first failure as well. In
-        # the ideal world, both ends of a link detect a disconnect at once.
+        # Fail outside the `except` block, or pytest would print the first failure too.
         fail(
             self,
             f"{message}\nthe expectation is met only in the ideal world; to check that, write"

@@ -157,7 +157,7 @@ class Client:
         try:
             await self._synchronize()  # links are FIFO, so the missed events precede the echo
         finally:
-            # Otherwise a later `migrate` or `disconnect` has taken over.
+            # Stop discarding events, unless a later `migrate` or `disconnect` has taken over.
             if self._dialler is dialler:
                 self._session.is_discarding = False
 
@@ -260,7 +260,7 @@ class Client:
             await asyncio.sleep(REDIAL_SECONDS)
 
     async def _unsubscribe_all(self) -> None:
-        """If connected, remove all filters, and wait until a probe has followed the removals."""
+        """If connected, remove all filters, and wait until the brokers have seen the removals."""
         session = self._session
         if session.link and session.state.wants:
             for text in session.state.wants:
@@ -296,11 +296,10 @@ class Client:
                 await asyncio.sleep(PROBE_SECONDS)
 
     async def _probe(self) -> int:
-        """Return the number of reachable brokers if all have the current filters, else 0.
+        """Ask every reachable broker which version of this client's filters it has.
 
-        A probe floods the tree of brokers, and its echo lists each broker's version of this
-        client's filters. The client's own version is `state.sent`, which grows with each change of
-        its filters.
+        Return the number of those brokers if all are up to date, else 0. The current version is
+        `state.sent`.
         """
         session = self._session
         token = self._next_id()

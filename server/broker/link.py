@@ -64,8 +64,8 @@ class AcknowledgedLink:
         self.unhandled = deque[deque[Any]]()  # the remaining messages of each received frame
         self.requeued = Backlog()  # events that the client has handed back unread
         self.is_forgotten = False  # the client has returned, but the broker has lost its filters
-        # How many of the client's next subscriptions restore filters that the broker has lost. Only
-        # those subscriptions get earlier events replayed.
+        # The number of lost filters that the client has yet to send again. Earlier events are
+        # replayed only for those filters.
         self.filters_to_restore = 0
         self.next_slice: asyncio.Handle | None = None  # the scheduled `handle_messages`
         self.last_ack = 1  # an acknowledgement names the next frame that is expected
@@ -150,8 +150,8 @@ class AcknowledgedLink:
                 return
             with self.rejecting_bad_input():
                 self.on_record(json.loads(line))
-        # Input shows that the peer is alive. But a client that owes acknowledgements must send
-        # those: if it only talked, it would stay connected and stall the publishers for ever.
+        # Input shows that the peer is alive. But if a client owes acknowledgements, only those
+        # count. Otherwise it could stay connected and stall the publishers for ever.
         if not (self.is_to_client and self.line.unacknowledged):
             self.missed_heartbeats = 0
         # If `next_slice` is set, a call of `handle_messages` is already scheduled.
@@ -181,8 +181,8 @@ class AcknowledgedLink:
             case {"frame": int(number), "messages": list(batch)}:
                 self.on_frame(number, batch)
             case {"ack": int(number)}:
-                # `number` is the next frame that the peer expects. `line.first` is the oldest
-                # unacknowledged frame, so the sum is the next frame to be sent.
+                # Reject an acknowledgement of a frame that was never sent. `number` is the next
+                # frame that the peer expects.
                 if number > self.line.first + len(self.line.unacknowledged):
                     raise ValueError("the acknowledged frame was never sent")
                 if number > self.line.first:

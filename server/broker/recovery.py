@@ -1,18 +1,19 @@
-"""Deliver the events that are published while a restarted broker does not know all subscribers.
+"""Deliver the events that subscribers would miss because a broker has restarted.
 
 Only the publisher's broker matches an event against the subscribers' filters, and a restart erases
-those filters. The broker could refuse events until it knew them all again. But it cannot tell a
-restart from a first start, so one absent broker would then stop every publisher. Instead it routes
-each event to the subscribers that it knows, keeps the event, and matches it again when it relearns
-a filter.
+those filters. So the broker sends each event to the subscribers that it knows, and keeps a copy.
+When a filter comes back, it matches the kept events again.
 
-Recovery uses *probes*: messages that visit every reachable broker and collect a reply (an *echo*)
-from each. Even brokers without this module pass probes on. Filters come back in two ways:
+The broker could instead refuse events until all filters are back. But a restart looks like a first
+start, so one absent broker would then stop every publisher.
 
-* Another broker sends them, as `BsubClaim`. To learn when it has them all, the restarted broker
-  sends a probe, the *survey*. Links are FIFO, so each broker's echo arrives after its filters.
-* The subscriber sends them, as `Sub`, which looks like a new subscription. So its broker marks each
-  such `Sub` as old by an *announcement*: a probe whose token begins with `RESTORED`.
+A *probe* is a message that visits every reachable broker, even one without this module. Each
+replies with an *echo*. Filters come back in two ways:
+
+* Other brokers send them, as `BsubClaim`. The restarted broker then sends a probe, the *survey*.
+  Links are FIFO, so once the echoes have arrived, so have the filters.
+* The subscriber sends them, as `Sub`. That looks like a new subscription, so its broker *announces*
+  that the filter is old. The announcement is a probe whose token begins with `RESTORED`.
 """
 
 from __future__ import annotations
@@ -42,8 +43,8 @@ from .probes import Probes
 
 RESTORED = "restored-"
 SURVEY_SECONDS = 0.1
-# How long events are kept for returning clients after all brokers have answered. If every broker
-# has forgotten a subscriber, none knows whom to wait for, so a fixed time is used.
+# How long events are still kept after all brokers have answered, so that clients can return. The
+# time is fixed because the brokers may have forgotten whom to wait for.
 RETURN_SECONDS = 60.0
 
 
@@ -107,9 +108,10 @@ class Recovery:
                 self.warn("queue overflow: dropping the oldest events for unreached brokers")
 
     def after_control(self, message: Any) -> None:
-        """Replay kept events if `message` shows that a subscriber predates this broker's start.
+        """Replay kept events to a subscriber that turns out to be older than this broker process.
 
-        `message` concerns filters or routes, and the router has just handled it.
+        The evidence is `message`, a message about filters or routes that the router has just
+        handled.
         """
         if self.is_over:
             return
@@ -121,8 +123,8 @@ class Recovery:
             return
         if isinstance(message, BsubClaim):
             self.replay(message.subscriber)
-        # A named client that has restarted looks like a new subscriber. If a neighbour reports an
-        # earlier version of its filters, it is an old one, so announce it.
+        # A restarted client looks like a new subscriber. It is really an old one if a neighbour
+        # knows an earlier version of its filters. In that case, tell all brokers.
         versions: tuple[tuple[SubscriberId, int], ...] = ()
         if isinstance(message, BmigOnce):
             versions = (*message.children, *message.others)

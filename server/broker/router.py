@@ -17,9 +17,9 @@ from roamcheck.spec.repaired.state import ArrowBroker
 from .backlog import Backlog
 from .content import FAMILY
 
-# A placeholder event that stands, in one of the node's queues, for a whole `Backlog`. The node's
-# own queues are unbounded tuples, which every append copies. One placeholder is enough, since the
-# node only appends to a queue or sends all of it.
+# A placeholder event that stands for a whole `Backlog` in a queue of the node. Those queues are
+# unbounded tuples, so real events would be copied on every append. One placeholder is enough, since
+# the node never sends only part of a queue.
 BACKLOG = EventId("(backlog)")
 
 

@@ -45,7 +45,7 @@ class BrokerService:
         self.probes = Probes(self.router)
         self.recovery = Recovery(self.probes, len(peers.addresses), warn)
         self.links: dict[str, AcknowledgedLink] = {}
-        # For each link with unacknowledged input, the links on which that input caused output.
+        # Maps an incoming link to the outgoing links that its unacknowledged messages fed.
         self.downstream: dict[AcknowledgedLink, set[AcknowledgedLink]] = {}
         # The links on which the current message caused output.
         self.receivers = set[AcknowledgedLink]()
@@ -187,8 +187,8 @@ class BrokerService:
     def validate_broker_message(self, link: AcknowledgedLink, message: Any) -> None:
         """Reject a broker's message that the protocol's handlers do not expect.
 
-        A child opens its link with one `BmigOnce`, which lists its subscribers. `greeted` gives the
-        neighbours that are past this handshake.
+        For example, a child broker must send `BmigOnce`, the list of its subscribers, first and
+        only once.
         """
         is_first = link.peer not in greeted(self.router.state)
         if isinstance(message, BmigOnce) != is_first:
@@ -237,8 +237,7 @@ class BrokerService:
                 self.links[client].reject(NAME_TAKEN)
 
     def on_progress(self) -> None:
-        """Acknowledge each link's input, unless the messages that it caused wait on a congested
-        link.
+        """Acknowledge each link's input, unless it was forwarded to a congested link.
 
         Withholding the acknowledgement slows the sender down. This cannot deadlock: two neighbours
         never wait for each other, a tree has no cycles, and clients always acknowledge.

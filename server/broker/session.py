@@ -74,8 +74,8 @@ class ClientSession:
 
     def apply(self, reaction: clients.ClientReaction) -> None:
         """Adopt the subscriber state that a client algorithm returned, and send its messages."""
-        # Cut the tuple `asked` down to its first filter, or it would grow forever. `on_filters`
-        # reads only that one.
+        # Keep only the first filter in `asked`, which would otherwise grow forever. `on_filters`
+        # needs no others.
         self.state = replace(reaction.subscriber, asked=reaction.subscriber.asked[:1])
         for message in reaction.sends:
             self.send(message)

@@ -61,9 +61,9 @@ def after_hop(message: Any) -> Any:
 def frame_size(payload: Any, world: RadioParameters, carriers: Collection[type] = ()) -> int:
     """Return the size in bytes of the frame that carries `payload`.
 
-    `world` gives the sizes of a scalar, of an event and of the lower layers' headers. In a bundled
-    protocol's message, an event costs one extra scalar per named recipient. A modified protocol may
-    send events in its own classes, `carriers`, in which every other field counts too.
+    `world` gives the sizes of a field, an event and the headers. A bundled protocol's event message
+    counts as the event plus one field per recipient. `carriers` are a modified protocol's own
+    classes of event message. All their fields count.
     """
     if not isinstance(payload, Data):
         return count_fields(payload) * world.field + world.overhead

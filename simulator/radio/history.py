@@ -122,7 +122,7 @@ def as_moves(
             if entry.to is None:
                 if old_hop is not None:
                     yield ScenarioMove("", "link-down", link=(broker, old_hop))
-            elif hops[entry.to] != broker:  # otherwise this is the automatic reversal after a merge
+            elif hops[entry.to] != broker:  # skip a hop that a merge of two trees merely reversed
                 kind = "merge" if old_hop is None else "migrate"
                 yield ScenarioMove("", kind, broker=broker, to=entry.to)
 

@@ -104,9 +104,9 @@ class Mote:
             self.dispatch(send)
 
     def dispatch(self, send: Any) -> None:
-        """Queue a message that a handler sends, or record its note that a delivery is expected.
+        """Carry out one output of a handler: a message, or a `Note` for the statistics.
 
-        A message to a peer without a link is handed back to the node.
+        A message is queued if its receiver is linked. Otherwise the node gets it back.
         """
         if isinstance(send, Note):
             if isinstance(send.word, Owed):
@@ -214,9 +214,10 @@ class Mote:
         return not is_known and self.node.linked(other) and self.env.now > self.joined_at + 0.5
 
     def keeps_next_hop(self, hop: str | None, sender: str) -> bool:
-        """Return True if `sender` is not the next hop `hop`, and `hop` was heard recently.
+        """Return whether to ignore a beacon from `sender` and stay with the next hop, `hop`.
 
-        The caller may then ignore the beacon. A beacon from `hop` itself updates `last_heard`.
+        The node stays while `hop` is linked and was heard recently. A beacon from `hop` itself is
+        never ignored, and updates `last_heard`.
         """
         if sender == hop:
             self.last_heard = self.env.now
@@ -225,9 +226,9 @@ class Mote:
         return is_linked and self.env.now - self.last_heard < self.silence_timeout
 
     def accept_link(self, sender: str, epoch: float) -> bool:
-        """Return whether `epoch`, the time at which a link was opened, is that of the current link.
+        """Return whether a message from `sender` belongs to the current link.
 
-        If `epoch` is later, first replace the link to `sender` with a new one.
+        `epoch` is when the message's link was opened. A newer link first replaces the current one.
         """
         if epoch > self.link_epochs.get(sender, 0.0):
             if self.node.linked(sender):
@@ -285,8 +286,8 @@ class BrokerMote(Mote):
                 self.migrations += 1
                 self.joined_at = self.last_heard = self.link_epochs[send.other] = self.env.now
                 self.env.record_attachment(self.name, send.other)
-                # Tell the broker its previous next hop. If it was a leader and had none, use the
-                # one from before that, `last`.
+                # Tell the broker its previous next hop. A former leader had none, so use the last
+                # hop that it ever had.
                 self.handle("opened", send.other, before.hop or before.last)
             elif isinstance(send, tuple) and send[0] == BROADCAST:
                 self.env.schedule(0.0, self.broadcast_beacon, send[1], hop)
@@ -317,10 +318,9 @@ class BrokerMote(Mote):
             self.apply_overlay(result)
 
     def on_deferred_beacon(self, sender: str, payload: Beacon) -> None:
-        """Handle a postponed beacon again, unless its round's heartbeat has arrived meanwhile.
+        """Retry a postponed beacon, unless a heartbeat of the same or a later round came meanwhile.
 
-        `missed` is set to 1 so that the heartbeat protocol does not postpone it once more to wait
-        for the next hop.
+        Setting `missed` to 1 keeps the beacon from being postponed again.
         """
         if self.station.member.newest < payload.beat.round:
             self.station = replace(self.station, member=replace(self.station.member, missed=1))

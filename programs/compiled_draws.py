@@ -219,10 +219,10 @@ def is_from_library(function: BuiltinFunctionType) -> bool:
 
 
 def library_entry(kind: type[Node], frame: FrameType) -> Suspect | None:
-    """Return the function through which the program entered the library running in `frame`.
+    """Return the outermost call of the library that is running in `frame`, or None.
 
-    The walk up the stack stops below a coroutine, generator or dunder method. Return None if there
-    is no such function.
+    The walk up the stack stops early at a coroutine, generator or dunder method, since those cannot
+    be pinned.
     """
     if origin_of(frame.f_globals) is not Origin.LIBRARY:
         return None
@@ -289,10 +289,11 @@ def exported_name(definition: Any) -> str | None:
 def called_by(
     kind: type[Node], caller: FrameType, definition: str, function: object = None
 ) -> Suspect:
-    """Return a `Suspect` whose path lets a stub intercept the call that `caller` makes.
+    """Return a `Suspect` for the function that `caller` calls, with the name to stub it by.
 
-    A stub for `library.draw` affects `from library import draw` only in the modules that define the
-    program's class and its bases. In any other module, the path must name the imported alias.
+    That name is usually `definition`, such as "library.draw". But if a module `helper` has done
+    `from library import draw`, it is "helper.draw". The modules that define the program's class and
+    its bases need no such alias.
     """
     module = module_of(caller)
     path = definition

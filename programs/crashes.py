@@ -32,8 +32,8 @@ from .runtime.lasting import UNWATCHED, WATCHER, Effect, watched_by
 from .runtime.precision import precision_of
 from .savepoint import DataSavepoint, DurableValue, durable_values
 
-# A step may make only a limited number of choices, so one choice covers several moments. That
-# number starts at 1, and grows by 1 each time this many moments have passed.
+# The number of choices per step is limited. So the first choices cover one moment each, and later
+# choices cover more: one more after every this many moments.
 MOMENTS_PER_WIDENING = 16
 # The attributes of the event loop that matter after a crash.
 LOOP_FIELDS = ("disk", "draws", "globals", "failed")
@@ -199,9 +199,10 @@ class LateSaves:
 
 
 def crash_watch(program: Any, effects: Effects) -> AbstractContextManager[None]:
-    """Return a context that rolls a cut step back to its crash, or else warns of late saves.
+    """Return the context in which to run a step, to handle crashes in the middle of that step.
 
-    It must be the step's innermost context, since it needs the program's globals and hashes.
+    For a cut step, the context rolls the program back to the crash. Otherwise it may warn if the
+    step sends and then saves. Enter it last, since it needs the program's globals and hashes.
     """
     if isinstance(cutter := WATCHER.value, Cutter):
         return cutter.watching()

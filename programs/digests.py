@@ -1,18 +1,16 @@
 """Compute the hashes by which a stored trace identifies the states of an asyncio program.
 
-The search represents a state as a *form*: a tuple of *records*, one per object, whose values are
-*terms*. A form names the classes and fields of our event loop, sockets and disk (the *runtime*). If
-trace files stored the form's hash, none of those could ever be renamed. So they store two
-summaries:
+The search represents a state as a *form*: a tuple with one `Record` per object. A form names the
+classes and fields of our event loop, sockets and disk (the *runtime*). If trace files stored the
+form's hash, renaming any of those would break the files. So they store hashes of two summaries:
 
 * The portable summary covers the program's attributes, and is the same in every version of Python.
 * The detailed summary adds the variables of the user's coroutines, the user's globals, and the
-  contents of written files. It shows whether an edited model still behaves alike, and gives the
-  outcomes of a step an order.
+  contents of written files. It shows whether an edited model still behaves alike. It is also used
+  to sort the outcomes of a step.
 
 Neither summary may contain a name defined in this package. An object of the runtime is reduced to a
-fixed `Label`, or to nothing. The inherited method `term` walks a form, and calls `label` and
-`record`.
+fixed `Label`, or to nothing.
 """
 
 from __future__ import annotations
@@ -48,8 +46,8 @@ LABELS: dict[type, Label] = {
 # If the runtime subclasses a class from these modules, the base class's name is the label.
 IMITATED_MODULES = ("_asyncio", "_pyio", "sqlite3")
 STORED_SETTINGS = 5  # only this many leading fields of `Settings` enter a digest
-# The stored name of each of `Program`'s own attributes. Attributes beyond `PROGRAM_FIELDS` are left
-# out.
+# Maps `Program`'s own attributes to their names in a digest. Digests omit an attribute that has no
+# name in `PROGRAM_FIELDS`.
 STORED_ATTRIBUTES = dict(zip(OWN_ATTRIBUTES, PROGRAM_FIELDS, strict=False))
 SQLITE_MAGIC = b"SQLite format 3\0"
 SQLITE_HEADER = 100  # the header's length in bytes; it includes the library's version

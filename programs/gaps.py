@@ -71,10 +71,11 @@ def task_name(task: asyncio.Task[Any]) -> str:
 
 
 def note_first_answer(program: Any, peer: str, segment: object) -> None:
-    """Record the outcome of a dial or datagram that may have arrived before its receiver started.
+    """Record whether a dial or datagram found its receiver listening, if it is a first contact.
 
-    `program` is about to receive `segment`. Once the program has heard from a peer, that peer has
-    certainly started, and nothing more is recorded. A refusal or a timeout does not prove a start.
+    `program` is about to receive `segment` from `peer`. Once the program has heard from a peer,
+    that peer has certainly started, and nothing more is recorded. A refusal or a timeout does not
+    prove a start.
     """
     known = COPIES.hold(program).known_peers  # kept beside the program, outside its state
     if peer in known or not isinstance(segment, Segment):
@@ -100,10 +101,10 @@ def awaits_start(program: Any, peer: str) -> bool:
 
 
 def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[str, str]]:
-    """Yield (assumption, node) for each receiver assumed to start before `node`'s first datagram.
+    """Yield assumptions such as "b has started before the first datagram from {} arrives".
 
-    No assumption is needed if the datagram was *early* in some execution, and found no socket: that
-    case was checked. `sent` and `early` hold (sender, receiver, destination).
+    Each is paired with `node`, the sender. It is omitted if the search also tried the other order,
+    in which the datagram comes early and finds no socket.
     """
     sent = {each for build in builds for each in build.first_datagrams}
     early = {each for build in builds for each in build.early_datagrams}
@@ -113,9 +114,10 @@ def datagram_orders(node: str, builds: Collection[Precision]) -> Iterator[tuple[
 
 
 def start_orders(answers: Collection[FirstAnswer]) -> Iterator[tuple[str, str]]:
-    """Yield (assumption, node) for each peer assumed to start before a node's first dial.
+    """Yield assumptions such as "b starts listening before it is first dialled by {}".
 
-    No assumption is needed if some execution refused the dial, since that case was checked.
+    Each is paired with the node that dials. It is omitted if the search also tried the other order,
+    in which the dial is refused.
     """
     refused = {(each.node, each.peer, each.port) for each in answers if each.is_refusal}
     for node, peer, port, _ in sorted(answers):

@@ -50,8 +50,9 @@ class ProgramLockstep(NetworkLockstep):
     @property
     @override
     def base_steps(self) -> int:
-        """The base number of steps to audit. It is low, as a step costs ten times a plain
-        node's.
+        """The base number of steps to audit. It is low, since a program's step is slow.
+
+        Such a step costs ten times as much as a step of a plain node.
         """
         return 60
 
@@ -91,8 +92,8 @@ class ProgramLockstep(NetworkLockstep):
             names.add(definition.name)
             left -= history.length
             if tells_readings_apart(definition, history):
-                # Record, through a temporary clock, that this node's stand-ins must act more like
-                # floats. `verify` then raises RebuildModel.
+                # The search must restart with stand-ins that act more like floats. A temporary
+                # clock records that need, and `verify` raises RebuildModel.
                 Clock(definition.name, definition.precision).readings.need_plainer()
                 definition.precision.verify()
         pending.clear()
@@ -149,7 +150,7 @@ class ProgramLockstep(NetworkLockstep):
         inputs = inputs_of(live.history)
         key = snapshot, definition.arguments, inputs
         if key not in self.compared:
-            # `exposed` has the programs whose own code has got a stand-in for a clock reading.
+            # `exposed` names the programs whose own code has read a stand-in from the clock.
             if name in definition.precision.exposed:
                 self.unrepeated.pop((name, inputs[1:]), None)  # drop the prefix of this history
                 self.unrepeated[name, inputs] = definition, live.history

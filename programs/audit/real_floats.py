@@ -97,8 +97,8 @@ def are_same_number(left: Any, right: Any) -> bool:
 def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
     """Return whether a program, given these inputs, behaves differently with real floats.
 
-    A difference counts only if two runs with floats agree, and the class of the readings causes it.
-    To test the latter, two more runs change only that class.
+    Two other causes of a difference are ruled out. The program may vary even between two runs with
+    floats. Or it may react to the values of the readings, rather than to their class.
     """
 
     def run(number: Pick | None) -> list[Any]:
@@ -124,6 +124,6 @@ def tells_readings_apart(definition: NodeDefinition, history: InputLog) -> bool:
     # stand-ins cannot be blamed.
     if not differ(searched, real) or differ(real, run(plain)):
         return False
-    # Stand-ins also differ from floats in value: they are rounded, and break ties on purpose. To
-    # rule that out as the cause, repeat each run with its own values in another class.
+    # The values of stand-ins differ too: they are rounded, and break ties on purpose. So repeat
+    # both runs with the same values as before, and change only their class.
     return differ(searched, run(lambda _, stand_in: stand_in)) or differ(real, run(unrounded))

@@ -115,7 +115,8 @@ def program_shape(kind: Any) -> Shape:
     future. `is_value` means that instances are compared by `==`, without the readers.
     """
     shape = shape_of(kind)
-    # A reader that `is_whole` defines all of the state, so items and attributes are left out.
+    # If one of the search's readers returns the object's whole state (`is_whole`), use it alone. Do
+    # not compare items or attributes.
     for base in kind.__mro__:
         if (reader := SHARED_READERS.get(base)) and reader.is_whole:
             return Shape(

@@ -1,16 +1,15 @@
 """Find what grows without bound in an asyncio program, to explain why a search does not end.
 
-Most of a program's state is in its tasks and libraries, where attribute paths are obscure and keep
-changing. So each number and length is added to a total for its *place* in the code: an attribute of
-a class, or a variable of a function. A *sample* is a program's totals at one moment.
+The programs are run once without faults, in a `LongRun`. The timers of one program, the *leader*,
+fire first. In a *hasty* run they even fire before messages arrive. Each time a timer fires, a
+*round* ends.
 
-Samples are taken along a `LongRun`: one execution without faults, which favours the timers of one
-program, the *leader*. In a *hasty* run, those timers even fire before messages arrive. A *round*
-ends when a timer fires. `run.fired` and `run.active` list the timers that fired and the programs
-that changed since the previous sample.
+Every so many rounds, the numbers and lengths in each program are summed by *place*: an attribute of
+a class, or a variable of a function. A sum that keeps rising is reported. Attribute paths would not
+do, since in tasks and libraries they are obscure and keep changing.
 
 An object whose state cannot be read, such as a C parser, also keeps states from repeating. A
-program that holds such an object is compared by its *history*: all its inputs so far.
+program that holds one is compared by its history: all its inputs so far.
 
 The advice proposes these settings of a program:
 
@@ -136,7 +135,8 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         From each of the `values` to the next, a cycle of steps was repeated `rounds` times.
         """
         snapshots = [value.node for value in values]
-        # `restore` gives a real program. Variants differ only in dict order, so any will do.
+        # `restore` gives a real program. A snapshot's `variants` are states that differ only in
+        # dict order, so any will do.
         samples = [totals(snapshot.restore()) for snapshot in snapshots]
         cause = cause_in(snapshots[-1].variants[0], samples, rounds)
         if cause is None:
@@ -355,9 +355,9 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
 def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
     """Yield each setting that would stop the timers of these programs, which share one class.
 
-    A proposed `clock_limit` lets the slowest timer fire `ROUNDS_TO_ALLOW` times. If a timer changes
-    what a property reads, the limit also lets that timer fire, and lets any deadline stored in that
-    data expire, such as the end of a lease.
+    A proposed `clock_limit` lets the slowest timer fire `ROUNDS_TO_ALLOW` times. It also leaves
+    time for what the properties depend on: a timer that changes their data, and any deadline in
+    that data, such as the end of a lease.
     """
     timers = [(node, timer) for (node, _), timer in run.fired.items() if node in names]
     functions = [run.looping_function(node, timer) for node, timer in timers]
@@ -370,7 +370,10 @@ def bounding_lines(run: LongRun, names: Sequence[str]) -> Iterator[str]:
 
 
 def mattering_functions(run: LongRun, names: Sequence[str]) -> list[str]:
-    """Return the functions that keep setting these programs' timers and may affect a property."""
+    """Return the functions whose timers a property may depend on.
+
+    Only functions that keep setting timers in the programs `names` count.
+    """
     looping = (
         (node, run.looping_function(node, timer))
         for (node, _), timer in run.fired.items()
@@ -447,8 +450,8 @@ class Holders(NamedTuple):
 def unreadable_holders(state: LocalState) -> Holders:
     """Return where a program keeps unreadable objects, and which attributes it could ignore.
 
-    `state.unreadable` names only the first unreadable class, as "module:name". So the loop ignores
-    the attributes that hold that class, and repeats with the next class until none is left.
+    A state reports only one unreadable class, as "module:name". To find the next, the loop ignores
+    the attributes that hold the first, and so on.
     """
     kind = state.unreadable
     program = state.peek()
@@ -492,7 +495,7 @@ def totals(program: Any) -> Counter[Place]:
         elif isinstance(value, asyncio.Task):
             sums[TASKS] += not value.done()
         elif isinstance(value, Clock):
-            # Count the time only if states include it, which they do from level ABSOLUTE.
+            # Count the clock only if states include the absolute time.
             sums[CLOCK] += value.time.now if value.readings.level >= ABSOLUTE else 0
         elif items := items_of(value):
             sums[place] += len(items)

@@ -73,18 +73,18 @@ class LongRun:
         self.views: dict[object, object] = {}  # what the properties last saw of each node
         self.last_fired: list[tuple[str, Timer]] = []  # the latest timers, with their program
         self.mattering: set[str] = set()  # the functions whose timers have changed a view
-        # `first_changes` has the time at which each timer first changed a view, by program and
-        # source line. `ahead` is the furthest that a time in a view has lain in the future. Both
-        # are in nanoseconds.
+        # When each timer first changed data that the properties read, in nanoseconds, by program
+        # and source line. If that data holds future times, such as the end of a lease, `ahead` is
+        # the longest wait seen, also in nanoseconds.
         self.first_changes: dict[tuple[str, str], int] = {}
         self.ahead = 0
         self.watch_subjects(self.slots)
 
     def watch_subjects(self, changed: Iterable[str]) -> None:
-        """Update each view. If any has changed, record the latest timers to fire as the cause.
+        """Record what the properties now read. If that has changed, blame the last timers to fire.
 
-        They are the likely cause: unless `is_hasty`, a timer fires only when nothing else is
-        pending.
+        Those timers are the likely cause, since a timer waits until nothing else is pending (unless
+        `is_hasty`).
         """
         before = dict(self.views)
         for name in changed:
@@ -106,7 +106,9 @@ class LongRun:
         return is_writer or function in self.mattering
 
     def local_state(self, name: str) -> LocalState:
-        """Return a program's present state. Its variants differ only in the order of dicts."""
+        """Return a program's present state. Of several that differ in dict order, take the
+        first.
+        """
         state: LocalState = self.state[self.slots[name]].node.variants[0]
         return state
 
@@ -211,9 +213,10 @@ def is_busy(state: LocalState) -> bool:
 
 
 def next_timers(state: LocalState) -> list[Timer] | None:
-    """Return the timers that the program's next timeout fires, or None if it only passes time.
+    """Return the timers that the program's next "timeout" step fires.
 
-    The list is empty if the loop has other work, or no timer. Equal deadlines fire together.
+    Return None if the step moves the clock but reaches no timer. Return [] if the loop has other
+    work to do first, or has no timer.
     """
     if is_busy(state):
         return []

@@ -47,8 +47,8 @@ class Subjects:
         code = Mentions(*(func for name in names for func in declared[name])).code
         self.own_names = names_in(each for each, _ in code)
         self.names = set(self.own_names)  # `view_of` adds the names in the methods that it meets
-        # The pairs (slot of the state, function that extracts what the properties read of that
-        # slot). None instead of a function means the whole slot.
+        # Each key of `projections` is a pair: an index into the state, and a function. The function
+        # extracts what the properties read there, and is None if they read everything.
         predicates = (each for name in names for each in checked[name].predicates)
         self.projections = {pair: None for each in predicates for pair in each.observed.items()}
 
@@ -58,7 +58,7 @@ class Subjects:
         return view
 
     def is_written_by(self, code: CodeType) -> bool:
-        """Return whether `code` assigns to, or mutates, anything by a name that properties read."""
+        """Return whether `code` writes an attribute or global whose name the properties use."""
         for one, following in pairwise(dis.get_instructions(code)):
             is_store = one.opname in ("STORE_ATTR", "STORE_GLOBAL")
             is_load = one.opname in ("LOAD_ATTR", "LOAD_GLOBAL")

@@ -4,12 +4,9 @@ A checked program's files exist only in memory. C code, as in NumPy or pyarrow, 
 system instead, and would find no file or an outdated real file. The program would then fail, or
 pass, for a reason that no real run has.
 
-The *barrier*, which keeps checked code from changing real files, already intercepts these C
-functions. During a program's step, it calls the function's entry in `FILE_RULES` with the calling
-frame and the arguments. This module supplies those entries.
-
-`applies` tests whether a call may change a real file. `acts_for_program` is false for calls made by
-imports or by the checker. `refuse` ends the check.
+The checker's I/O *barrier* already intercepts these C functions, to protect real files. This module
+gives it a rule for each function, in `FILE_RULES`. During a program's step, the barrier calls the
+rule with the calling frame and the arguments. The rule may end the check, with `refuse`.
 """
 
 from __future__ import annotations
@@ -69,7 +66,7 @@ def refuse_arrow_write(rule: Rule, frame: FrameType | None, arguments: tuple[Any
 
 
 def refuse_arrow_open(frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
-    """Let pyarrow open a path only to read a real file that the program has not changed."""
+    """End the check if pyarrow opens a path for writing, or a path that the program has changed."""
     rule = LIBRARY_FUNCTIONS[OPEN_PATH]
     if (is_own(arguments[0]) or applies(rule, arguments)) and acts_for_program(frame):
         refuse(rule.name, USE_MEMORY)

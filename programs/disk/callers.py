@@ -87,9 +87,9 @@ def is_called_by_program(depth: int = 2) -> bool:
 def acts_for_program(frame: FrameType | None) -> bool:
     """Return whether a file call from `frame` is meant for the program's disk.
 
-    The innermost frame outside a HELPER module decides. So program → `pathlib` uses the disk, but
-    program → `linecache` → `tokenize` does not. No call during an import uses the disk, since all
-    programs share the imported module.
+    The nearest caller decides, skipping helpers such as `pathlib`. So the program's call of
+    `pathlib` uses the disk, but its call of `linecache` gets the real files. Imports always get the
+    real files, since all programs share the imported module.
     """
     is_program = False
     previous = None

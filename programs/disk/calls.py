@@ -293,7 +293,8 @@ def is_within(folder: Folder, outer: Inode) -> bool:
 def chmod(path: Any, mode: int, *, dir_fd: Any = None, follow_symlinks: bool = True) -> None:
     """Change a file's permissions, but not the time of its last write.
 
-    `modified` is still set, to that old time, since states omit a file that lacks it.
+    States include a file only if `modified` is set. So an unset `modified` gets the file's old
+    time.
     """
     disk = own_disk()
     inode = disk.find(path, dir_fd, follow_symlinks)

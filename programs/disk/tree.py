@@ -1,20 +1,18 @@
 """Store a checked program's virtual disk: its own changes, in memory, laid over the real files.
 
-A name is looked up in the real folder only if the program has not used that name yet. A real file
-is read only when its data is needed. So the checker's states hold only what differs from the real
-file system.
+The first use of a name looks it up in the real folder. A real file is read only when its data is
+needed. The checker's states hold only what differs from the real file system.
 
 Invariants:
 
-* Real files are only read, through `REAL`, whose functions are never redirected to a disk.
+* Real files are only read. `REAL` has the original functions for that.
 * A look-up caches an inode in its folder. States ignore that cache, and hold only `Folder.changes`.
 * A new descriptor or inode number is the lowest free number, so that states can repeat.
 * A crash keeps the files, but loses descriptors, buffers and open transactions.
 
-Each `compared` method returns the parts by which the checker tells two states apart.
-`RUNNING.effects` is the record of the running program's step, and None between steps.
-`lasting("disk write")` encloses one atomic change, before or after which a crash may be tried.
-`refuse` and `stop` end the check, whereas `fail` raises an OSError that the program may handle.
+Each `compared` method returns the parts by which the checker tells two states apart. A `lasting`
+block is one atomic change: the search may crash the program before or after the block. `refuse` and
+`stop` end the check, whereas `fail` raises an OSError that the program may handle.
 """
 
 from __future__ import annotations
@@ -56,8 +54,8 @@ WHOLE_INIT = "no crash falls between the disk writes in __init__ of {}"
 class Detail:
     """A number that keeps growing and that few programs read, such as the time of a write.
 
-    States omit the number, so that they can repeat, unless they include the absolute time. Once a
-    program reads the number, states include both.
+    States normally omit the number, so that they can repeat. They include it whenever they include
+    the absolute time. Reading the number turns that on.
     """
 
     def __init__(self, clock: Clock, value: int) -> None:
@@ -311,8 +309,8 @@ class Disk:
     def touch(self, *inodes: Inode) -> None:
         """Mark these inodes as written at the program's present time, so that states include them.
 
-        Also add the assumptions about crashes to the verdict, and set `has_written`. From then on,
-        a property that uses files is refused, since it would see the real files.
+        The verdict will now state what it assumes about writes and crashes. Properties may no
+        longer use files (`has_written`), since they would see the real files.
         """
         effects: Any = RUNNING.effects
         effects.precision.assume(effects.name, NEVER_LOST)
@@ -429,7 +427,7 @@ def portable(path: str) -> str:
 
 
 def fail(code: int, path: Any = None, other: Any = None) -> NoReturn:
-    """Raise what `os` would for this `errno`. `other` is a second path, as of `rename`."""
+    """Raise the OSError for this `errno`. `other` is a second path, such as `rename`'s target."""
     if path is None:
         raise OSError(code, os.strerror(code))
     path, other = (os.fspath(p) if isinstance(p, os.PathLike) else p for p in (path, other))

@@ -39,7 +39,8 @@ T = TypeVar("T")
 MAX_OPTIONS = 16  # a draw with at most this many values tries them all
 MAX_RANGE = 10_000  # a draw from a wider range counts as an identifier
 MAX_COMBINATIONS = 128  # the most combinations of drawn values to try in one step
-# Past `MAX_COMBINATIONS`, this many draws get their greatest value. Later draws get fresh values.
+# Once a step exceeds `MAX_COMBINATIONS`, each further draw gets just one value. This many draws get
+# their greatest value, and the rest get fresh values.
 MAX_EXCESS = 8
 # The extremes of `random.random`. With 0 itself, `random() > rate` would fail for a rate of 0.
 FRACTIONS = {"almost 0": 2**-53, "almost 1": 1 - 2**-53}  # by their names in a trace
@@ -105,10 +106,12 @@ class Draws:
     def one_number(self, limit: int, reason: str) -> int:
         """Return one number below `limit`, for a draw whose options cannot all be tried.
 
-        `reason` says why. If the step has too many draws, the first `MAX_EXCESS` excess draws get
-        `limit - 1`. A loop of random sleeps then gets a long sleep, which ends the step, whereas
-        the shortest sleep might not. That number also adds nothing to the state. All other draws
-        get fresh numbers, since the program may be waiting for a different value.
+        `reason` says why. The number is normally fresh, since the program may redraw until it gets
+        a different value.
+
+        But if the step has too many draws, the first `MAX_EXCESS` extra draws get `limit - 1`. That
+        adds nothing to the state. It also gives a loop of random sleeps a long sleep, which ends
+        the step.
         """
         self.excess += 1
         if reason != TOO_MANY or self.excess > MAX_EXCESS:

@@ -59,9 +59,9 @@ UNSEEDED_STATES: set[int] = set()  # the hashes of the states of unseeded genera
 def is_seeded(generator: Any) -> bool:
     """Return whether code has seeded a generator, as in `Random(42)`, and remember the answer.
 
-    The seeding may have happened unseen, during an import. An unused generator counts as seeded if
-    its state shows a seed shorter than the system's. A generator that was used before any step saw
-    it counts as unseeded, which covers the values that a seed would give.
+    An import may have seeded the generator before any step saw it. If it is still unused, its state
+    reveals a seed shorter than the system's. If it has been used, it counts as unseeded. That is
+    safe, since an unseeded generator may give any value.
     """
     state = NATIVE["getstate"](generator)
     is_unused = state[0] == 2**31 and state[-1] == WORDS
@@ -111,8 +111,8 @@ def seed(generator: Any, value: object = None) -> None:
     """Seed a generator. With None, mark it as unseeded, so that `Draws` answers for it again.
 
     All programs share the global generator, so seeding it gives the program a private generator
-    instead. Any other generator gets `SYSTEM_SEED` for None. That counts as no seed, yet is the
-    same in each run.
+    instead. For other generators, None is replaced by `SYSTEM_SEED`, to keep runs repeatable. They
+    still count as unseeded.
     """
     is_global = generator is GLOBAL_RANDOM
     draws = current_draws("random.seed" if is_global else "random.Random")
@@ -230,7 +230,10 @@ def shuffle(draws: Draws, original: Any, generator: Any, x: Any) -> None:
 def sample(
     draws: Draws, original: Any, generator: Any, population: Any, k: int, *, counts: Any = None
 ) -> Any:
-    """Replace `sample`: try every sample, or just one if there are too many or it is a token."""
+    """Replace `sample`: try every possible sample.
+
+    Try just one if there are too many, or if the population looks like an alphabet for tokens.
+    """
     original(seeded(0), population, k, counts=counts)  # raises for wrong arguments
     if counts is None:  # with `counts`, the original calls `sample` again without them
         count = math.perm(len(population), k)
@@ -294,9 +297,8 @@ def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[
 def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **options: Any) -> Any:
     """Replace a distribution such as `gauss` with a choice between its sampled extremes.
 
-    The sampling is the checker's own work, so it runs unguarded. If no choice is allowed, the
-    result is the upper extreme if `one_number` gives its maximum, and else one real draw seeded
-    with that number.
+    If the step cannot make a choice, `one_number` picks a single result: the upper extreme, or a
+    repeatable draw from the real distribution.
     """
     find = partial(extremes_of, original, *arguments, **options)
     least, greatest = draws.effects.unguarded(find)

@@ -110,7 +110,10 @@ class OwningGuards(ProgramGuards):
 
     @override
     def live_run(self, execute: Callable[[], T]) -> T:
-        """Return `execute()`, a run without snapshots, repeated if it changes a shared global."""
+        """Return `execute()`, which runs the programs once from the start.
+
+        If the run changes a global that is not owned yet, it is repeated.
+        """
         return self.live_watch.run(execute)
 
     def finish_call(self, node: Any) -> bool:
@@ -161,8 +164,8 @@ class OwningGuards(ProgramGuards):
     def verify(self, *others: Any) -> None:
         """Run the last checks before a verdict. `others` guard the rest of the model's code.
 
-        Raises ModelError for an unexplained change of shared state, or for a property that names a
-        changed global but takes no program, and so never saw the change.
+        Raises ModelError for an unexplained change of shared state. Also raises if a property names
+        a changed global but has no program as an argument, since it then never saw the change.
         """
         self.shared.accept_imports()
         super().verify(*others)
@@ -170,9 +173,10 @@ class OwningGuards(ProgramGuards):
 
     @override
     def observed_warnings(self) -> Iterator[CodedWarning]:
-        """Yield the warnings, including those about unseen globals and unused `sealed` entries.
+        """Yield the base class's warnings, and two more kinds.
 
-        A global is unseen if a property names it, but takes none of the programs that change it.
+        One is for a property that names a global, but gets none of the programs that change it. The
+        other is for an unused entry in `sealed`.
         """
         yield from super().observed_warnings()
         yield from self.properties.warnings()
@@ -188,9 +192,8 @@ class OwningGuards(ProgramGuards):
     def unrepeatable_advice(self, kind: Any) -> str:
         """Return advice for a step that gave two different results for the same input.
 
-        A variable in `harmless` is never swapped, so the second run sees what the first run left.
-        If such variables were seen to change, blame only them. Otherwise name all of `harmless`,
-        and then give the usual advice.
+        The advice first blames the variables in `harmless`. They are never swapped, so the second
+        run sees what the first run left in them.
         """
         advice = super().unrepeatable_advice(kind)
         changed = self.shared.changed_harmless

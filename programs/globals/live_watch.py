@@ -1,26 +1,26 @@
 """Keep programs isolated from each other during fast runs, without checking every step in full.
 
 A *live run* is one execution from the start, without snapshots, as in the `search` command. Each
-program must see only its own changes to globals. A global is *shared* until a program changes it.
-Then it becomes *owned*, and each program gets its own version.
+program must see only its own changes to globals. A global is shared until a program changes it.
+Then it becomes *owned*: each program gets its own version.
 
-The full checks, or *guards*, would make a live run several times slower. They have two parts:
+The full checks, or guards, would make a run several times slower. They have two parts:
 
-* The *profile hook* sees every call. It refuses real clocks and I/O, and extends the *scan*: the
-  set of objects that the code can reach.
-* After each step, each scanned object is compared with its `Watch`, a shallow copy.
+* A profile hook sees every call. It refuses real clocks and I/O, and collects the objects that the
+  code can reach in `scan`.
+* After each step, each of those objects is compared with a shallow copy, its `Watch`.
 
-So only some runs are *watched* by the guards: the first run, each run after one that met new code,
-and a small fraction of the rest. Watching stops once a run has met no new code for a while. But
-every step is watched if the code names something that only the hook would refuse. The stubs for
-functions such as `time.time`, and the barrier against changes to the outside world, always apply.
+So the guards *watch* only some runs: the first run, each run after one that met new code, and a
+small fraction of the rest. Watching stops once a run has met no new code for a while. But the hook
+stays on if the code names something that only the hook can refuse. Stubs, such as for `time.time`,
+always apply, and so does the ban on changing the outside world.
 
-An unwatched run compares the likeliest globals after each step, and all globals at its end. A run
-is *void* if it changes a shared global, or needs an import while unwatched. It is then repeated,
-watched, with that global owned. So no result depends on what earlier runs have found.
+An unwatched run compares the globals most likely to change after each step, and all globals at its
+end. A run is *void* if it changes a shared global, or needs an import while unwatched. The changed
+global becomes owned, and the run is repeated with the guards on. So no result depends on what
+earlier runs have found.
 
-A run that begins with the same steps as an earlier run *retraces* those steps, with no hook and no
-comparison.
+If a run begins with the same steps as an earlier run, it retraces those steps without any checks.
 """
 
 from __future__ import annotations
@@ -57,7 +57,8 @@ T = TypeVar("T")
 STEPS_PER_WATCHED_STEP = 32
 WATCHED_STEPS_PER_INSPECTION = 32
 MIN_WATCHED_STEPS = 300  # the fewest steps to watch after a run last met new code
-# Replaces `MIN_WATCHED_STEPS` if the hook is on in every step, and so notices all new code.
+# The fewest steps to watch after new code, if unwatched steps have the hook too. Few are needed,
+# since the hook then notices all new code.
 HOOKED_WATCHED_STEPS = 8
 MAX_HISTORIES = 1_000_000  # bounds the memory
 # The functions in `nodes/guards/external.py` that only the profile hook can catch: no stub replaces
@@ -219,8 +220,8 @@ class LiveWatch:
         `effects` is the record of that call, and `where` names the call in messages. The globals
         are compared even if the call raises, since another program's change may be the cause.
 
-        A ModelError voids an unwatched run. In a watched run it is stored as `guards.refusal`.
-        Neither happens if the step has asked for a more precise clock (`precision.needed`).
+        A ModelError voids an unwatched run. A watched run stores the error in `guards.refusal`.
+        Neither happens if the step has asked for a more precise clock.
         """
         if where.event == ELAPSE:  # it moves a clock, and runs none of the user's code
             return handle()
@@ -280,11 +281,10 @@ class LiveWatch:
             raise VoidRun
 
     def inspect(self, effects: LiveCall) -> None:
-        """Take a snapshot of a program, to find its sets and the assumptions that a verdict needs.
+        """Take a snapshot of a program, if its tasks wait in new places or a routine one is due.
 
-        Both are found only while taking a snapshot, which a live run otherwise never does.
-        Snapshots are slow, so one is taken if the tasks wait in new places, and else only
-        occasionally.
+        A live run otherwise takes none, as they are slow. But only a snapshot finds the program's
+        sets, and the assumptions that the verdict must list.
         """
         node = effects.node
         position = effects.name, frozenset(map(task_position, COPIES.tasks_of(node).values()))

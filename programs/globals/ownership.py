@@ -5,20 +5,14 @@ every library would be too slow. So a global stays shared until a step changes i
 *owned*. From then on, `applied` swaps a program's version in for each step, and out again. A global
 listed in the model's `harmless` setting may change, and stays shared.
 
-The *scan* finds the objects that the code can reach. It keeps a `Watch` for each: a shallow copy of
-the object (`target`), with a *path* such as "app.SESSIONS". `touched` returns the watches that may
-differ from their targets.
-
+To notice changes, `scan` keeps a `Watch`, a shallow copy, of each object that the code can reach.
 All watches are compared after each new step, so the first step that changes a global is caught.
-Earlier states therefore remain right, and only that step is run again. A state does not depend on
-when a global became owned, so `replay` and `search` need no list of owned globals.
+Only that step is run again. States do not depend on when a global became owned, so `replay` and
+`search` need no list of owned globals.
 
-A program's versions are in two dicts, keyed by a *label* for each global:
-
-* `changed` has the versions that differ from the *import's value*, the value that importing the
-  model left. It is part of the program's state.
-* `kept` has what must last without being compared. It is in the program's *remains*, a side record
-  that `COPIES.hold` returns.
+Importing the model leaves each global with the *import's value*. A program stores only the versions
+that differ from it, in the dict `changed`, which is part of its state. A second dict, `kept`, has
+data that must last but is not compared. The keys of both are labels such as "app.SESSIONS".
 
 Invariants:
 
@@ -99,7 +93,7 @@ class ImportAlarm:
 
 
 class OwnGlobals(SharedState):
-    """The shared state of a network with programs, and which parts of it each program owns.
+    """The globals of a network with programs. Swaps each program's own versions in and out.
 
     A program's versions are in `Loop.globals`, by label.
     """
@@ -201,8 +195,8 @@ class OwnGlobals(SharedState):
         self.is_clock_read = self.is_clock_read or remains.loop.clock.readings.may_be_read()
 
     def store(self, program: object, changed: Store) -> None:
-        """Add versions to a program's state, sorted so that their order cannot tell states
-        apart.
+        """Add changed globals to a program's state. They are sorted, so that equal states compare
+        equal.
         """
         if changed:
             loop = COPIES.hold(program).loop
@@ -217,9 +211,9 @@ class OwnGlobals(SharedState):
     def suspended(self) -> Iterator[None]:
         """Swap the running program's globals out during a scan or an import.
 
-        What an import changes applies to all programs, so it must be told apart from the step's
-        changes. Just before the first import, `own_changes` gives the program all changes so far.
-        Any later change is the import's. Without an import, nothing needs comparing.
+        An import's changes apply to all programs, but a step's changes belong to one. To keep them
+        apart, the step's changes are given to its program just before the first import. All later
+        changes count as the import's.
         """
         program = self.running
         self.switch_to(None)
@@ -346,8 +340,9 @@ class OwnGlobals(SharedState):
 
     @override
     def warnings(self, executed: Iterable[CodeType]) -> Iterator[CodedWarning]:
-        """Warn of globals like `STARTED = time.time()`, if a program reads its virtual clock
-        too.
+        """Warn of globals like `STARTED = time.time()`, which hold the real time.
+
+        The warning is given only if some program reads its virtual clock.
         """
         if self.is_clock_read:
             paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
@@ -378,8 +373,8 @@ class OwnGlobals(SharedState):
     def add_running(self, code: CodeType, namespace: dict[str, Any]) -> None:
         """Watch the globals that `code` names, before it first runs. `namespace` is its globals.
 
-        A program's stubs are removed during the scan, but the stubs of any other kind of node may
-        still be in place.
+        If the running node is not a program, the checker's stubs may still be installed during this
+        scan.
         """
         if id(code) not in self.scan.code:
             self.scan.add_running(code, namespace, may_have_stubs=RUNNING.effects is None)
@@ -431,8 +426,8 @@ class OwnGlobals(SharedState):
         """Undo all changes that are made to globals within this context.
 
         It surrounds the garbage collection of discarded programs, whose finalizers may change
-        globals. An object that had already changed gets that changed content back, so that its
-        watch still notices the change.
+        globals. Changes from before the context stay in place, so that the watches still notice
+        them.
         """
         before = {watch: watch.contents() for watch in touched(self.scan.watches)}
         variables = [

@@ -1,16 +1,14 @@
 """Decide which program's version of a global a property sees, and swap that version in.
 
 A *property* is a user's function that checks a state, and takes nodes as its parameters. Once a
-program changes a global, the global is *owned*: each program has its own version. Between steps,
-the global has the value that the import left. A property that saw this value could hold wrongly.
+program changes a global, the global is *owned*: each program has its own version, in
+`_loop.globals`. Between steps, the global has its value from import time. A property that saw this
+value could hold wrongly.
 
 A property that takes one program sees that program's versions. If it takes several, each global
-that it reads must belong to exactly one of them. That is the program whose attributes lead to the
-global or, if the property names the global directly, the program that changed it. Otherwise the
-check ends with an error.
-
-`_loop.globals` holds a program's versions that differ from the import's values, and
-`shared.applied(program)` swaps them in.
+that it reads must belong to exactly one of them, or the check ends with an error. For example,
+`a.store.size()` sees a's version of whatever `size` reads. A global that the property names
+directly belongs to the program that changed it.
 
 Two analyses find the globals that a property reads. `Reach` inspects code, and finds what any call
 might read. `Reads`, in `reads.py`, starts from the code that one call really ran, and so finds far
@@ -182,8 +180,8 @@ class PropertyGlobals:
 
         For example, the property may read the program's clock or its versions of globals.
         """
-        # Answer True during `start_up`, so that no later state reuses a result from that phase, in
-        # which a property's errors are excused.
+        # A property's errors are excused during `start_up`. Answer True then, so that later states
+        # do not reuse such a result.
         if is_program(node) and (node._loop.start_up or node._loop.clock.precision.is_observed):
             return True
         if not is_program(node) or not node._loop.globals:
@@ -254,11 +252,11 @@ class PropertyGlobals:
         arguments: dict[str, Any],
         programs: list[ProgramNode],
     ) -> bool | str:
-        """Call a property of several programs until it sees the right version of each global.
+        """Call a property that takes several programs, with the right version of each global.
 
-        The first call sees the import's values. With other versions, the property may take another
-        branch and read further globals. `chosen` only grows, so the loop ends. A result or an
-        exception counts only if no version was missing.
+        Only a call shows which globals the property reads. So it is called again, with those
+        globals swapped in, until it needs no further ones. Only the last call's result or exception
+        counts. The loop ends because `chosen` only grows.
         """
         seen = Observation(self.reflective)
         candidates = partial(self.candidates, function, seen, arguments, programs)
@@ -283,14 +281,14 @@ class PropertyGlobals:
         arguments: dict[str, Any],
         programs: list[ProgramNode],
     ) -> dict[Global, ProgramNode]:
-        """Return, for each global that the call has read, the program whose version it must see.
+        """Map each global that the call has read to the program whose version it must see.
 
-        That program is the global's *holder*: a program whose attributes lead to the global or, if
-        the property names the global directly, a program that has changed it. So `a.store.size() >
-        b.limit` sees a's version of whatever `size` reads.
+        For example, `a.store.size() > b.limit` sees a's version of whatever `size` reads. If the
+        property names a global directly, it sees the version of the program that changed the
+        global.
 
-        Raises ModelError if a global has two holders, or is *stray*: read by code that cannot be
-        traced back to the property or a program.
+        Raises ModelError if two programs qualify, or if it is unknown through which program a
+        global was read.
         """
         key = len(self.shared.owned), id(function), *seen.executed
 
@@ -370,8 +368,8 @@ class PropertyGlobals:
     def unseen(self) -> Iterator[tuple[Any, Global, set[str]]]:
         """Yield (property, global, programs passed) where a property misses changes to a global.
 
-        That happens if the property names the global, but none of the programs passed to it has
-        changed that global, while another program has.
+        For example, a property names `COUNT` and takes only the client, but only the server changes
+        `COUNT`.
         """
         for address, given in self.given.items():
             function, named = self.known[address]
@@ -389,7 +387,9 @@ class PropertyGlobals:
                 raise ambiguity(function, owned)
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Warn if a property names a global that is changed only by programs it does not take."""
+        """Warn if a property cannot see a global change, since it takes none of the programs that
+        change it.
+        """
         for function, owned, given in self.unseen():
             if given:
                 changer = min(self.shared.changers[owned.label])

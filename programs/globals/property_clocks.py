@@ -62,7 +62,8 @@ class PropertyClocks:
         self.printed: dict[tuple[CodeType, int], bool] = {}
         self.decisive: dict[int, bool] = {}  # by property, the answer that settles its verdict
         self.settled: set[int] = set()  # the properties that gave that answer; no more probes
-        self.has_constraint = False  # if so, a state may be excluded, so no answer settles
+        # A `constraint` may exclude any state, so with one, no answer settles a verdict.
+        self.has_constraint = False
         self.is_sampling = False  # True in single runs, which can afford one clock for all programs
 
     def declare(self, network: Network) -> None:
@@ -122,8 +123,8 @@ class PropertyClocks:
         if seen.place:
             self.readers.add(id(function))  # so that sampled runs never call it without clocks
             precision = seen.clocks[0].precision
-            # Record that properties read clocks, so an answer can no longer be reused just because
-            # the attributes that it read are unchanged.
+            # Record that properties read clocks. Their answers may then change even if no attribute
+            # does, and so cannot be reused.
             precision.need(OBSERVED_CLOCKS, 1)
             if precision.needed is not needed:
                 precision.verify()
@@ -131,11 +132,11 @@ class PropertyClocks:
     def review(
         self, function: object, seen: ClockObservation, evaluate: Evaluate, answer: bool
     ) -> None:
-        """Refuse an answer caused by a lagging clock, and warn if it changes at a skipped time.
+        """Test whether the model's clocks have distorted a property's answer.
 
-        A decisive answer, such as a violated invariant, must not be caused by lag. If lag is not
-        the cause, the verdict is settled, and an earlier warning is withdrawn. After any other
-        answer, the property is called again at the times that the model skips.
+        Raise ModelError if lag causes an answer that could decide the verdict, such as a violated
+        invariant. Warn if an answer that decides nothing would change at a time that the model
+        skips. That warning is withdrawn once the verdict is settled.
         """
         precision = seen.clocks[0].precision
         if precision.has_common_clock:  # no lag, and the verdict lists the times visited

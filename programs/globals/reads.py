@@ -251,9 +251,10 @@ class Reads:
         return [namespace.get(name) for name in names if not name.endswith("__")]
 
     def stray(self, met: Found) -> Found:
-        """Return what is read by *stray* code, which ran but is not in the `reach` results `met`.
+        """Return what is read by code that ran, but cannot be traced to the property or a program.
 
-        It is unknown through which program such code was called, and so whose versions it needs.
+        `met` holds the code that `reach` could trace. For any other code, it is unknown which
+        program's globals it needs.
         """
         found: Found = set()
         for address in self.code.keys() - met:

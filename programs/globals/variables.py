@@ -248,10 +248,11 @@ class Environment(Global):
 def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> Global | None:
     """Return a `Global` for a change that a watch has found, or None if it cannot be swapped.
 
-    The global is the attribute `name` or, without a name, a closure's variable or a container's
-    content. It is ready for `swap_out`. The step has already changed it, so the import's value
-    comes from the watch. A container's old content goes into `kept`, as if `swap_in` had run before
-    the step.
+    `name` is the changed attribute. It is None if a closure's variable or a container's content
+    changed.
+
+    The step has already overwritten the import's value, so that value is taken from the watch. The
+    result is ready for `swap_out`, as if `swap_in` had run before the step.
     """
     target = watch.target
     found: Variable

@@ -25,8 +25,8 @@ from .replays import LiveRun
 from .schedule import Schedule
 
 MIN_STEPS = EXECUTION.least_steps  # the fewest steps in which a property can settle
-# A property has settled once the phase is this many times as long as the property took to become
-# true.
+# A property has settled once the phase has lasted this factor times the steps that the property
+# needed to become true.
 SETTLED_FACTOR = 3
 
 
@@ -117,8 +117,7 @@ class CalmPhase:
     def watch(self) -> None:
         """Record which properties are false now, and since when each `leads_to` has been waiting.
 
-        `observer.awaiting` lists each `leads_to`, per choice of nodes, whose trigger has held with
-        no response since.
+        A `leads_to` waits from its trigger until its response, separately for each choice of nodes.
         """
         observer = self.run.observer
         for prop in self.properties:
@@ -178,7 +177,7 @@ def longest_calm(phase: CalmPhase) -> int:
 
 
 def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
-    """Raise any error of type `kind` that an unsettled `eventually_always` property raises now.
+    """Evaluate the unsettled `eventually_always` properties, and let errors of type `kind` escape.
 
     The phase otherwise treats an exception as "not yet true", which would hide a mistake in a
     property.

@@ -1,14 +1,14 @@
 """Decide when to stop a run of programs that would otherwise go on for ever.
 
-A heartbeat looks like a loop that gives up after fifty attempts, until that loop gives up. So no
-run can show that a loop is endless, and each run has to stop at a `Bound`.
+No run can show that a loop is endless: what looks like a heartbeat may give up after fifty
+attempts. So each run has to stop at a `Bound`.
 
-A bound applies to a `Stretch`, the part of a run since some moment. The stretch is *long* once it
-has enough steps or seconds. The run ends when the stretch is long and no timer is *awaited*, or at
-the latest at `last_step`. A timer is awaited until it has fired or been cancelled a few times. A
-planned run may also await a count that nears its limit (`planned/approaches.py`).
+A bound applies to a `Stretch`, the part of a run since some moment. The run ends once the stretch
+has enough steps or seconds. But it first waits until each timer has fired or been cancelled a few
+times. It may also wait for a counter that nears its limit (`planned/approaches.py`). It always ends
+at `last_step`.
 
-The more depends on a stretch, the larger its bound:
+There are three bounds. The more depends on a stretch, the larger its bound:
 
 * QUIET counts while only loops known to be endless run, or only time passes. It ends most planned
   runs (`planned/routine.py`), and the runs of `programs/diagnosis/`.

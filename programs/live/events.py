@@ -150,7 +150,7 @@ class EventLister:
         event = Event(Rank.MESSAGE, key, step=index, source=key, node=node)
         if not step.kind.is_fair or step.action == DELIVER_TOGETHER:
             event = event._replace(rank=Rank.OPTIONAL)
-        if CUTTING in step.arguments:  # a variant of another step
+        if CUTTING in step.arguments:  # a copy of another step, in which the node crashes midway
             return event, lambda *_: ()
         if index == self.executor.tick:
             return event._replace(rank=Rank.TIME), self.waits

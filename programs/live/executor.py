@@ -46,7 +46,8 @@ START_RATE = 3 / 4  # the fraction of the runtime's choices that are random in a
 class CannotStart(Unrepeatable):
     """The nodes cannot start with the given choices.
 
-    For example, the script crashes a node partway through a start that has no effect to cut.
+    For example, the script asks for a crash midway through a node's start, but that start has no
+    effects to interrupt.
     """
 
 
@@ -67,12 +68,11 @@ class UnfrozenState(ProgramState, SampledState):
 
     @override
     def rebuild(self, handled: InputLog | None = None) -> None:
-        """Bring a second object of the node to this earlier state, by giving it the inputs it
-        lacks.
+        """Restore this earlier state in a second object, so that the running node is left alone.
 
         A property that compares consecutive states needs each state again after the node has left
-        it. The second object trails the node, so it needs only one input per step. `handled`
-        describes the node's own object, which is left alone, and so is ignored.
+        it. The second object follows behind the node, so it needs only one input per step.
+        `handled` is ignored, since it describes the running node.
         """
         trailing = self.objects.trailing
         live = trailing.get(self.name)
@@ -87,7 +87,7 @@ class UnfrozenState(ProgramState, SampledState):
 class UnfrozenObjects(KnownObjects):
     def __init__(self, classes: ClassNodes, choose: Chooser, scripts: OrderedScripts) -> None:
         super().__init__(classes, choose)
-        self.scripts = scripts  # `UnfrozenState` tells these which call is choosing
+        self.scripts = scripts  # `UnfrozenState` reports each handler call to `scripts`
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
 
     @property
@@ -162,10 +162,10 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def start(self) -> State:
-        """Start the nodes, with the runtime's choices random more often than in later steps.
+        """Start the nodes. The runtime's choices are random more often here than in later steps.
 
-        One of those choices pauses a busy event loop, so that the next input overlaps its work. A
-        first step offers that pause only once, so at a low rate hardly any run would take it.
+        One such choice pauses a busy event loop, so that an input can arrive during its work. A
+        start offers this pause only once, so at the usual rate few runs would try it.
         """
         self.use(self.random_scripts)
         rates = self.rates

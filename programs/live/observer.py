@@ -60,11 +60,11 @@ class ProgramObserver(Observer):
 
     @override
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
-        """Return the properties that `state` or the step to it violates, and the goals that it
-        meets.
+        """Return the names of the properties that are violated or reached in this step.
 
-        If a suspect passes its proper evaluation, it is added to `asserting`: the properties for
-        which screening accepts a result of None. `is_node_step` is unused here.
+        Screening treats a result of None as suspect. If the proper evaluation then passes, the
+        property is added to `asserting`, and may return None from then on. `is_node_step` is
+        unused.
         """
         executor = self.executor
         before = self.state

@@ -2,12 +2,12 @@
 
 A run found on real program objects (a *live run*) is repeated on the model that `check` searches.
 That model normally computes all outcomes of a handler call, and memoizes them in its *table*. A
-program cannot be copied, so each further outcome repeats all its earlier inputs, which takes
-quadratic time in a long run.
+program cannot be copied, so each further outcome repeats all its earlier inputs. In a long run,
+that takes quadratic time.
 
 The live run has a *script* for each call: the index of the option taken at each choice. Only that
-outcome is computed here. Every path is still real, but other paths may be missing, so an unfair
-cycle may seem fair.
+outcome is computed here. The resulting paths are real, but the model then lacks some alternatives.
+A cycle that always ignores such an alternative may wrongly seem fair.
 """
 
 from __future__ import annotations

@@ -1,15 +1,15 @@
 """Confirm the failures that a search of asyncio programs finds, and record them as traces.
 
-Searches run on *live objects*: real programs, without the *guards* that check determinism. A
-failure there is only a *lead*. It becomes a violation once its steps also fail on the *guarded
+For speed, searches run on real (*live*) program objects, without the guards that check determinism.
+A failure there is only a *lead*. It becomes a violation once its steps also fail on the *guarded
 model*, which `check` searches. That may take long, so the lead is first announced and saved as
 unconfirmed.
 
-A *suspicion* is a lead whose liveness property stayed unmet in the *calm phase*, the fault-free end
-of a run.
+A run may end with a *calm phase*, which has no faults. A liveness property that stays unmet there
+gives a kind of lead called a suspicion.
 
-Any step may ask for a rebuild of the model. The search then makes a new *attempt*, and only `Leads`
-survives.
+Any step may ask for a rebuild of the model. The search then starts a new attempt, and keeps only
+its `Leads`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,8 @@ CYCLE_STEPS = 150  # the steps of a calm phase in which the guarded model looks 
 # A suspicion's trace shows at least this many calm steps, if the property is false by then.
 SHOWN_CALM_STEPS = 20
 SPOT_CHECK_STEPS = 20
-# After Ctrl-C, a lead is still confirmed if that takes no more than either of these.
+# After Ctrl-C, a lead is still confirmed if that takes at most GRACE_SECONDS, or at most
+# GRACE_STEPS.
 GRACE_SECONDS = 2
 GRACE_STEPS = 30
 
@@ -155,9 +156,10 @@ class Confirmer:
             raise NeedsGraph from None
 
     def add_waits(self, lead: Lead) -> None:
-        """Insert steps that let time pass into a lead that was found in a model without them.
+        """Insert steps that let time pass into a lead's run.
 
-        A property has since made the model switch to one clock that all programs share.
+        The lead was found while each program had its own clock. The rebuilt model has one shared
+        clock, which needs these steps.
         """
         moved = replace(lead)  # a rebuild may interrupt this
         moved.move_to(self.executor.model)
@@ -361,12 +363,11 @@ class Confirmer:
     def false_at(self, run: SampledRun, name: str, calm_start: int, stuck: int) -> int | None:
         """Return a length for a suspicion's trace, such that the property is false at its end.
 
-        The preferred length covers the first `stuck` steps, after which nothing new happens, and
-        SHOWN_CALM_STEPS steps beyond `calm_start`. Shorter lengths are tried next, then longer
-        ones. Returns None if the property is true throughout the calm phase.
+        If possible, the trace shows SHOWN_CALM_STEPS steps of the calm phase, and reaches step
+        `stuck`, after which nothing new happens. Return None if the property is true throughout the
+        calm phase.
 
-        A `leads_to` is false where a trigger still lacks its response, and termination is always
-        false.
+        A `leads_to` counts as false while it awaits a response. Termination always counts as false.
         """
         prop = self.properties[name]
         shown = min(max(calm_start + SHOWN_CALM_STEPS, stuck), len(run.steps))
@@ -380,10 +381,10 @@ class Confirmer:
         return None
 
     def reject(self, name: str, run: LiveRun, reason: str) -> str:
-        """Record and return why a failure does not replay. Raises ModelError if a guard finds why.
+        """Record and return why a failure does not replay, and stop checking its property.
 
         The run is followed again with every node compared, to add the first difference to `reason`.
-        The text goes into the ledger's `disagreements`, and the property is no longer sought.
+        Raises ModelError if a guard finds the cause, such as a changed global.
         """
         # The replay may have failed only because outcomes were skipped. If any were, retry with
         # all.

@@ -1,15 +1,15 @@
 """Confirm a run of asyncio programs, by taking its steps again on the model that `check` searches.
 
-The *live run* was made on real objects, by the executor. The *graph* is the state graph of that
-searched (*guarded*) model. The executor has one step for an action, such as a delivery from a to b,
-whereas the graph has one for each outcome. `lockstep` relates the two.
+An executor made the *live run* on real objects. It is repeated here on the model's state graph. An
+action, such as a delivery from a to b, is one step for the executor. In the graph, it has one step
+for each possible outcome.
 
-The problem is to find the live run's outcome cheaply, since computing outcomes and comparing
+The problem is to pick the live run's outcome cheaply, since computing outcomes and comparing
 programs are both slow. A wrong pick may lose a failure, but cannot invent one: every path of the
 graph is a real run.
 
-A *row* is a state of the graph, with a number for the value of each node and channel (each *slot*).
-A *position* pairs a live state with its row. Steps after the first NUMBERED_STEPS are *late*.
+A *row* is a state of the graph. It has one slot for each node and channel, with a number that
+stands for its value. Steps after the first NUMBERED_STEPS are called *late*.
 """
 
 from __future__ import annotations
@@ -158,9 +158,8 @@ class StepFollower:
     def matching(self, before: Position | None, state: State, rows: Sequence[Row]) -> Row:
         """Return the row in `rows` that is most like the live `state`. Raises Disagrees.
 
-        Each slot narrows the rows down. If they differ in a node, that node's latest input usually
-        decides. Only if that fails are the values compared. `before` is the position before the
-        step, or None at the start.
+        Comparing nodes is slow, so their latest inputs are compared first. `before` is the live
+        state and its row before the step, or None at the start.
         """
         lockstep = self.lockstep
         values = lockstep.tables.values
@@ -184,14 +183,13 @@ class StepFollower:
 
 
 def has_input(searched: Any, earlier: Any, live: Any) -> bool:
-    """Return whether the graph first reached a node's state by the live node's latest call.
+    """Return whether a node in the graph got its state from the same input as the `live` node.
 
-    This also tells apart two states that differ only inside an object that cannot be read.
+    `earlier` and `searched` are the graph's node before and after the step. The input is the latest
+    handler call, with its choices. Comparing inputs can tell two states apart even if they differ
+    only inside an unreadable object.
 
-    `searched` and `earlier` are the node in the graph after and before the step. Each has
-    `variants`, which differ only in the order of dicts. A variant's `derivation` is the state, call
-    and choices that first led to it. `history` has the live node's latest call and choices. The
-    result is False for an immutable node, which has no history.
+    An immutable node records no inputs, and so gives False.
     """
     history = getattr(live.node, "history", None)
     if not is_snapshot(live.node) or history is None:

@@ -1,13 +1,13 @@
 """List the ways to add one more delay, fault or reordering to a run, for `check --deviations`.
 
-Each such *deviation* departs from the *natural* event, which would come next if nothing went wrong.
-A *plan* lists the deviations of one run, and its *level* is their total cost. To *offer* a
-deviation is to add a plan that has it to the search.
+The *natural* event is the one that comes next if nothing goes wrong. Anything else is a
+*deviation*. A plan lists the deviations of one run, and its *level* is their total cost. To *offer*
+a deviation is to give the search a new plan that includes it.
 
 Every enabled event and every option of a choice is offered, so a high enough level reaches any run.
-A deviation that is unlikely to show anything new costs two. An example is swapping the inputs of
-two different nodes. They commute unless a property sees both, and a delay of the first input
-reorders them anyway.
+A deviation usually costs one, but two if it is unlikely to show anything new. An example is
+swapping the inputs of two different nodes. Their order matters only to a property that sees both,
+and delaying the first input swaps them anyway.
 """
 
 from __future__ import annotations
@@ -157,9 +157,9 @@ class Alternatives:
     ) -> None:
         """Offer the other options of each choice in the step just taken, unless `move` fixes it.
 
-        `before` lists the other events that were possible before the step. `met` lists the inputs
-        that a delay has made coincide with the step. If `has_endings` is false, the ways in which a
-        peer sees a crash are left to another plan.
+        `before` lists the other events that were possible before the step. `met` lists delayed
+        inputs that may arrive during the step. `has_endings` says whether to also vary how a peer
+        sees a crash, such as by an end of file.
         """
         script = [choice.taken for choice in choices]
         is_natural = move.is_ending or all(each.point != move.point for each in self.plan.moves)
@@ -195,8 +195,9 @@ class Alternatives:
         self.offer(pause, cost=UNLIKELY)
 
     def inputs(self, node: str, before: Sequence[Event]) -> Iterator[tuple[EventKey, int]]:
-        """Yield (event key, time until due) for a node's inputs, pending before its step or ready
-        now.
+        """Yield (event key, time until due) for each input that could reach `node` during a pause.
+
+        These are the inputs in `before`, and those that are ready now.
         """
         after = [event for event in self.schedule.events if not event.wait]
         for event in (*before, *after):

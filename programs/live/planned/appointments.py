@@ -1,13 +1,13 @@
 """Make the search inject delays and faults late in a run, just where something is about to change.
 
-The search injects no such *deviations* in the rounds of a loop that only repeat earlier rounds. But
-the tenth poll does matter if a token expires just after it. So a run makes an *appointment* for
-each slow timer, and for the moment when a value is closest to a *limit* (as in `if sent >= 100`),
-unless it has tried deviations there.
+The search normally tries no such *deviations* once a loop only repeats itself. But the tenth poll
+does matter if a token expires just after it. Two kinds of moment matter in this way: a slow timer
+fires, or a value comes closest to a limit (as in `if sent >= 100`).
 
-An appointment is a further run, at no cost, that goes to that time and tries deviations in the
-nearest rounds. If the way is long, the clock *jumps* over idle rounds. That run makes appointments
-only for changes that are new to it, so the chain ends. Times are in microseconds.
+If a run has tried no deviations at such a moment, it makes an *appointment*. That is a further run,
+which goes to that time and tries deviations there. Getting there counts as no deviation. If the way
+is long, the clock jumps over rounds of the loops. The further run makes appointments only for new
+changes, so the chain ends. Times are in microseconds.
 """
 
 from __future__ import annotations
@@ -136,11 +136,12 @@ class Agenda:
 
     def move_to(self, group: list[Change], known: frozenset[str], routine: Routine) -> Prolong:
         now = self.schedule.now
-        # Each loop gets its last round before the change, and its first one after it.
+        # Begin early enough to include each loop's last round before the change.
         first = min(group[0].first, group[0].last - routine.longest_beat) - TOLERANCE
         steps = routine.whole.steps_until(first, now)
         is_far = steps > QUIET.steps
-        # Every later run repeats these steps, so jump early instead of waiting for counters.
+        # Every later run repeats the steps to the appointment. So start jumping early, without
+        # waiting for counters to reach their limits.
         start = max(routine.calm_time or now, *(each.since for each in group)) if is_far else first
         earlier = [point for time, point in self.idle if time < start + is_far]
         appointment = Appointment(
@@ -167,14 +168,15 @@ def loop_of(timer: Timer) -> object:
 
 
 def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
-    """Yield the limits that a value is still nearing when the run ends, if no jump can reach
-    them.
+    """Yield the limits that a value is still nearing when the run ends.
+
+    Leave out those that a jump of the clock can reach.
     """
     visited = {place for each in plan.appointments for place in each.places}
     for limit, each in routine.approaches.by_limit.items():
         if each.lows >= TREND and each.goes_on(now) and each.rounds_left > 1:
-            # A counter of seconds rises like a clock reading. If an appointment has already aimed
-            # at this limit without reaching it, jumps do not advance the value.
+            # A counter of seconds looks like a clock reading, but clock jumps do not advance it.
+            # Assume such a counter if an appointment has already missed this limit.
             is_left_behind = limit.place in visited and not plan.cost
             has_no_jump = plan.cost and not plan.appointments and each.may_be_count
             if not each.may_be_time or is_left_behind or has_no_jump:

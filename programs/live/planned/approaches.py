@@ -87,8 +87,8 @@ class Approach:
 
     @property
     def may_be_time(self) -> bool:
-        """Whether the value may be a clock reading: its margin shrinks at a clock's rate, in a
-        usual unit.
+        """Whether the value may be a clock reading, since it moves as fast as a clock in one of
+        UNITS.
         """
         rate = self.stride * MICROSECONDS / self.period
         return self.reads_clock and any(isclose(rate, u, rel_tol=CLOCK_TOLERANCE) for u in UNITS)
@@ -115,7 +115,10 @@ class Approaches:
                 )
 
     def counts(self, now: int) -> Iterator[Approach]:
-        """Yield the approaches that still go on, and that a jump of the clock might not advance."""
+        """Yield the values that are still nearing a limit, and may be counters.
+
+        Unlike a clock reading, a counter does not advance when the clock jumps.
+        """
         for each in self.by_limit.values():
             if each.goes_on(now) and (each.may_be_count or not each.may_be_time):
                 yield each

@@ -1,19 +1,18 @@
 """Detect when a delay or fault in a later round of a polling loop would show nothing new.
 
 Suppose that workers poll for a job that is due after 31 s. No state repeats, since the job's timer
-comes closer. But two idle states may differ in nothing else: each deadline is either as far ahead
-as before, or *fixed* in time. If no program has used the time in between, the fault-free
-(*natural*) run is in a `Cycle` until the first fixed deadline.
+comes closer. But the rounds may differ in nothing else. If no program uses the time, the fault-free
+(natural) run is then in a `Cycle` until that fixed deadline.
 
 The search tries each delay or fault (*deviation*) in each round. The same deviation in a later
-round is an *echo*. An echo's run is the first round's run shifted in time, up to the fixed
-deadline. It may show something new there: a late reply can start a backoff that ends just as the
+round is an *echo*. An echo has the same effects as in the first round, only later. That matters
+only if the effects last until the deadline: a late reply may start a backoff that ends just as the
 job comes.
 
-A run is *steady* once it repeats with the cycle's period. From then on the shift makes no
-difference. So an echo that is steady before the deadline shows nothing new.
+A run is *steady* once it repeats with the cycle's period again. An echo that is steady before the
+deadline can be skipped.
 
-Without a fixed deadline, states simply repeat, and it suffices to compare the states in which two
+Without a fixed deadline, states simply repeat. It then suffices to compare the states in which two
 deviations begin.
 
 This module only observes. `programs/searches/deviations/repetitions.py` skips the runs.
@@ -233,8 +232,9 @@ class Repeats:
     def steady_since(self, has_longest_delay: bool) -> int | None:
         """Return the time from which the run was steady, or None if it never was.
 
-        With `has_longest_delay`, no longer delay was worth trying here. But an echo might try one,
-        up to a fixed deadline, so the result is at least the latest end of an ordinary delay.
+        `has_longest_delay` means that this run had no reason to try a longer delay. A later round
+        might have one, since it is nearer to the deadline. The result is then no earlier than the
+        end of the longest ordinary delay.
         """
         if self.steadiness is None or (since := self.steadiness.since) is None:
             return None

@@ -1,13 +1,15 @@
 """Run asyncio programs once with a given list of delays and faults, and propose further runs.
 
-The list is a *plan*, and each delay or fault is a *deviation*. The plan's *moves* apply at numbered
-*points* of the run. Everywhere else the run takes the *natural* event, which comes next if nothing
-goes wrong. After its last move, the run *offers* plans with one more deviation: its *branches*. A
-*hold* is a delay in progress. An *appointment* is a later time at which to try deviations, as when
-a slow timer fires.
+The list is a *plan*, and each delay or fault is a *deviation*. The plan's moves say what to do at
+certain numbered points of the run. Everywhere else the run takes the *natural* event, which comes
+next if nothing goes wrong. After its last move, the run offers the search new plans (`branches`),
+each with one more deviation.
 
-Programs cannot be copied, so every run starts afresh. All programs must share one clock, on which
-time passes in steps of its own, and a timer fires only when it is due.
+A `Hold` is a delay in progress. An `Appointment` is a later time at which to try deviations, as
+when a slow timer fires.
+
+Programs cannot be copied, so every run starts afresh. All programs must share one clock. Time
+passes in separate steps, and a timer fires only when it is due.
 """
 
 from __future__ import annotations
@@ -176,8 +178,8 @@ class Execution:
             end = self.run_to_end()
         finally:
             MARGINS.set(None)
-        # Moves are left over, although the run that proposed this plan reached their points. So
-        # this run has diverged from that one.
+        # This run has diverged from the run that proposed its plan: it ended before some moves
+        # whose points that run had reached.
         if end is not End.FAILURE and any(move.point.history is not None for move in self.moves):
             return End.LOST
         if end in PASSING:  # after any other end, the programs may be beyond the last state
@@ -231,10 +233,10 @@ class Execution:
 
     @property
     def marks(self) -> Trail | None:
-        """The states in which later runs may stop, or None if this run failed or left a property in
-        doubt.
+        """This run's states, recorded so that later runs may stop when they reach one.
 
-        A failure or doubt after the run's end, when the clock jumps ahead, counts too.
+        It is None if the run failed or left a property in doubt. That includes problems found after
+        the run's end, when the clock jumps ahead.
         """
         is_unmet = self.goals.suspected or self.goals.unjudged or self.failing_when_calm
         if self.lookout is None or self.end not in PASSING or is_unmet or self.starved:
@@ -382,8 +384,8 @@ class Execution:
     def repeats_shorter_outage(self) -> bool:
         """Return whether the run with a shorter crash or partition has already taken this step.
 
-        That is so if the last deviation is such an outage, has a length above 0, and began at this
-        instant: until time passes, the run equals the run with length 0.
+        Until time passes, a long outage looks the same as an outage of length 0. This applies only
+        if the outage is the plan's last deviation.
         """
         outages = (hold for hold in self.holds if hold.source == ENVIRONMENT and self.is_last(hold))
         return any(hold.began == self.schedule.now < hold.end for hold in outages)
@@ -458,7 +460,7 @@ class Execution:
         if not self.take_and_vary(event, move, possible, met):
             return False
         if event.key.action == DELIVER_TOGETHER and natural is not None and not move.kinds:
-            self.log.note(natural)  # which is the first of the merged writes
+            self.log.note(natural)  # `natural` is the first of the merged writes
         self.holds = [hold for hold in self.holds if not hold.covers(event)]
         # Let one end notice a disconnect late at no extra cost, so that a client can be back before
         # its server has seen the loss. Do so only in an idle network: after every disconnect, it

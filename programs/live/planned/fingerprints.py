@@ -1,19 +1,19 @@
 """Compute digests of the states of running programs, so that a search can recognize a known state.
 
-Such a *fingerprint* covers all that decides how a run goes on. That is each node's tasks, globals,
-disk and random draws, frozen into a *form* (a sequence of records). It is also the network, the
-order of its waiting events, and the responses that `leads_to` awaits. If any part cannot be read,
-there is no fingerprint.
+Such a *fingerprint* covers all that decides how a run goes on: each node's tasks, globals, disk and
+random draws, the network with its waiting events, and the responses that `leads_to` awaits. Objects
+are first frozen into a *form*, a sequence of records. If any part cannot be read, there is no
+fingerprint.
 
-The difficulty is time. A program may keep a clock *reading* as a date, an integer or a text. A
-token that expires after 20 s thus looks the same in every round of a loop. So a state has two
+The difficulty is time. Suppose that a token expires after 20 s. A program may store that deadline
+as a date, an integer or a text, so the checker cannot see it come closer. A state therefore has two
 fingerprints:
 
-* The *timed* one includes the time. But each reading moves the clock by a microsecond (its
-  *drift*), so after a retry no state would equal any other. Hence all clocks, and all floats that
-  look like readings, are set back by the same few microseconds.
-* The *timeless* one has only the time until each deadline of asyncio. It is valid only if no
-  program reads its clock afterwards, which `clock_uses` shows.
+* `timed` includes the time. Each reading advances a clock by a microsecond, and this *drift* would
+  make every state after a retry look new. So all clocks, and all floats that look like readings,
+  are set back by the same few microseconds.
+* `timeless` has only the time left on each asyncio timer. It is valid only if no program reads its
+  clock afterwards, which `clock_uses` shows.
 """
 
 from __future__ import annotations
@@ -177,7 +177,7 @@ class Fingerprints:
             yield name, state.node.restore() if is_live else state.node
             timers = [*state.node.live.timers.items()] if is_live else []
             clocks = [(timer, *rest) for timer, _wait, *rest in state.clocks]
-            if is_program(state.node):  # its clock decides when these are due
+            if is_program(state.node):  # a program's own clock holds the deadlines of its timers
                 timers, clocks = [(timer,) for timer, _ in timers], []
             surroundings.append((sorted(state.links), state.up, clocks, timers))
         queues = schedule.lister.waiting.items()
@@ -199,8 +199,9 @@ class Shape:
         self.numbered_names: set[str] = set()
 
     def timeless(self) -> list[bytes | None]:
-        """Return each reading's bytes, but None for a deadline, which `waits_of` gives relative to
-        now.
+        """Return the bytes of each reading, with None in place of each timer's deadline.
+
+        `waits_of` covers the deadlines, as times from now.
         """
         return [None if each.is_deadline else each.bits for each in self.readings]
 

@@ -21,9 +21,9 @@ from roamcheck.programs.live.timers import Site
 from .plans import DELAY_LIMITS, LONGEST_DELAY, Delay, Habits, Take
 
 GROWTH = 4  # the factor by which a delay grows once it only spans more rounds of the same timers
-# Each round of a retry loop may behave differently, so delays are tried that end in each of its
-# first MANY_ROUNDS rounds. A heartbeat gets only this many rounds, as many as a failure detector
-# may count.
+# A delay is tried with its end in each of a heartbeat's first BEAT_ROUNDS rounds, as many as a
+# failure detector may count. A retry loop gets MANY_ROUNDS, since each retry may behave
+# differently.
 BEAT_ROUNDS = 4
 NO_TIMER: tuple[str, Site] = ("", ())  # the key for a deadline set by `tick` or `latency`
 
@@ -90,9 +90,9 @@ class Hold:
     def longer(self, schedule: Schedule) -> tuple[int | None, int | None]:
         """Return two candidates for the delay's next length. Both are None if no time can pass.
 
-        The first reaches the next timer, or goes further if that timer is in `outlasted`. The
-        second matters only if a program reads its clock. It ends before any timer that is not in
-        `outlasted`.
+        The first lasts until the next timer fires, or longer if that timer has fired often enough
+        (`outlasted`). The second is for programs that read their clocks, which may notice a longer
+        delay even without a timer. It passes only `outlasted` timers.
         """
         time = next((event for event in schedule.events if event.rank is Rank.TIME), None)
         if not schedule.may_take(time or schedule.short_wait(MARGIN)):

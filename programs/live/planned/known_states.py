@@ -1,17 +1,16 @@
-"""Remember the states of runs that have passed, so that later runs can stop in those states.
+"""Remember the states of runs without failures, so that later runs can stop in those states.
 
 Most injected delays and faults (*deviations*) are forgotten within a few steps: a client
-reconnects, and all is as before. So a run with no deviation left may *join* an earlier run, by
-ending in an idle state that the earlier run has *marked*. The mark holds the state's *future*: what
-happened from there to the end.
+reconnects, and all is as before. So a run stores a `Mark` for states in which it only waits for
+time to pass. The mark sums up the rest of that run. A later run with no deviation left may stop at
+such a state.
 
-Joining must not change what a run finds, or which further runs (*branches*) it proposes.
-`Mark.covers` tests that. It also demands that the earlier run went at least as far as the later run
-would.
+Stopping must not change what a run finds, or which further runs (*branches*) it proposes. The
+earlier run must also have gone at least as far as the later run would. `Mark.covers` tests both.
 
-Parallel workers know only some of the marks, and may run further than necessary. So a run only
-reads the table. When the search accepts the run, its `Trail` is cut back to where it would have
-ended with all marks, and is then added. Thus no result depends on the workers.
+Parallel workers know only some of the marks, and may run further than necessary. So they only read
+the table. The search cuts each run back to its first usable mark, and then adds the run's states.
+Thus no result depends on the workers.
 """
 
 from __future__ import annotations
@@ -90,9 +89,7 @@ class Visit(NamedTuple):
     awaits_reading: bool
 
     def age(self, end: End) -> Age:
-        """Return the age that counts towards `end`: `whole` for the step limit, otherwise
-        `quiet`.
-        """
+        """Return the `Age` that decides whether the run ends for the reason `end`."""
         return self.whole if end is End.STEP_BOUND else self.quiet
 
     def can_skip(self, leg: Leg) -> bool:
@@ -132,8 +129,9 @@ class Trail(NamedTuple):
 
 
 class Join(NamedTuple):
-    """The step at which a run stops in a known state, how it would end, and the assumptions
-    made.
+    """The point at which a run stops early, because it has reached a known state.
+
+    `end` is how the run would have ended. `assumptions` are needed to treat the states as equal.
     """
 
     steps: int

@@ -99,10 +99,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def own_timer_ticks(self, name: str) -> int | None:
-        """Return the most clock ticks that a timer of the runtime may wait; None for other timers.
+        """Return how many clock ticks an internal timer may wait, or None if `name` is not one.
 
-        The timer that runs an executor's job or resumes a paused loop gets 0. The timer that
-        continues a loop that stays busy gets 1.
+        An executor's job and a paused loop continue at once. A loop that stays busy may wait one
+        tick.
         """
         return 0 if name.startswith(JOB) else {PAUSED: 0, SPINNING: 1}.get(name)
 
@@ -154,10 +154,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
-        """Return a context that attaches unreferenced tasks to the loop, or None if there are none.
+        """Return a context in which a program's unreferenced tasks count as part of its state.
 
-        `met` has the addresses of the objects found in the program. Tasks outside it must count as
-        state too, since `all_tasks` can still wake them.
+        These tasks matter because `all_tasks` can still wake them. `met` has the addresses of the
+        objects that the program does refer to. Return None if it has every task.
         """
         parked = [task for address, task in COPIES.tasks_of(node).items() if address not in met]
         return node._loop.holding(parked) if parked else None
@@ -278,10 +278,10 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def as_stored(self, learned: Learned) -> Learned:
-        """Return the settings for replaying a trace, by default with the old simulation of TLS etc.
+        """Return the settings with which to replay a stored trace.
 
-        The default is safe: a trace without the setting STAND_INS either predates the new
-        simulation, or never used those features.
+        A trace without the setting STAND_INS gets the old simulation of features such as TLS. Such
+        a trace either predates the new simulation, or never used those features.
         """
         is_faithful = STAND_INS in learned.runtime_settings
         return learned if is_faithful else learned | Learned(runtime_settings={STAND_INS: FORMER})
@@ -301,9 +301,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def check(self, plain: object) -> Any:
-        """Return the class that runs an exhaustive search, and warns early of one that may not
-        end.
-        """
+        """Return the class that runs an exhaustive search. It warns if the search may never end."""
         from .searches.exhaustive import ProgramProcedure
 
         return ProgramProcedure
@@ -347,7 +345,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def wording(self, plain: object) -> Any:
-        """Return what words the difference between two states of one program."""
+        """Return the object that describes how two states of one program differ."""
         from .wording.presenter import ProgramWording
 
         return ProgramWording()

@@ -186,11 +186,12 @@ class Program(Node):
         if (watch := WATCH.value) is not None and holds_date(word, in_objects=True):
             watch.note(sys._getframe())
         try:
-            with lasting("note"):  # a crash may be tried just before or after it
+            # The search may crash the node before or after the note, but not during it.
+            with lasting("note"):
                 super().note(to, word)
         except ModelError:
-            # The failure may come from a clock reading of which states keep only the age. Restart
-            # the search with absolute times, which can be copied as plain numbers.
+            # `word` may hold a clock reading, which states store only as an age. Restart the search
+            # with absolute times, which can be copied as plain numbers.
             self._loop.clock.readings.need_absolute()
             raise
 
@@ -226,7 +227,8 @@ class Program(Node):
         """Hand a segment from the network to the kernel, and run whatever that wakes."""
         if awaits_start(self, sender):
             self._loop.clock.excuse_overdue()
-        # Record whether a first dial was refused. If none ever is, the verdict says so.
+        # Record whether the program's first attempt to connect was refused. If that never happens,
+        # the verdict lists this as an assumption.
         note_first_answer(self, sender, message)
         self._step(partial(self._loop.kernel.deliver, sender, connection, message), segment=message)
 
@@ -280,7 +282,7 @@ class Program(Node):
         if had_main and loop.main is None and resume is None and self.exits_with_main is None:
             # `main` has just returned, so a real process would end
             warn_of_pending_tasks(loop)
-        # Warn if the sent bytes contain a clock reading that could have been later in a real run.
+        # Warn if the program sends a clock reading, and a real clock might have shown a later time.
         loop.clock.readings.uses.finish_step(loop.kernel.outgoing_data())
         loop.kernel.flush(effects)
         loop.clock.finish_step(self, effects, resume)

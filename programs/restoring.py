@@ -1,21 +1,20 @@
 """Put an asyncio program back into an earlier state, although its coroutines cannot be copied.
 
 The search stores only a state's *form*, a frozen value for comparison. To get a running program, it
-repeats the inputs from `__init__` on. So each state has a *derivation*: the previous state, the
-handler call, and its *script* (the option taken at each choice).
+repeats the inputs from `__init__` on. So each state has a `Derivation`: the previous state, the
+handler call, and the choices made.
 
-That is slow, so the program that a step has just produced is kept as a *spare*. A state is restored
-from the nearest spare, by any known steps. Each garbage collection discards all spares, which
-bounds their memory and keeps finalizers from affecting results.
+That is slow, so the program that a step leaves behind is kept as a *spare*. Restoring starts from
+the nearest spare. Each garbage collection discards all spares, which bounds their memory and keeps
+finalizers from affecting results.
 
-A spare may thus reach a state by other inputs than the derivation's; this *mixes* histories. It is
-sound if equal states react alike, but a form may omit something, such as the absolute time. So when
-a node first uses such a thing, its mixing stops and the step runs again. If two runs of a step
-differ while histories are mixed, the search restarts without mixing, instead of refusing the model.
+A spare may have reached its state by different inputs than the recorded ones. This *mixing* of
+histories is safe while the form has everything that matters. Once a node uses something else, such
+as the absolute time, its mixing stops and the step runs again. If mixing may have made two runs of
+a step differ, the search restarts without it.
 
-A program that holds an unreadable object, such as a C parser, is *compared by history*: its state
-includes a digest of the previous state and the call, which determine the hidden part. This needs no
-restart, and states merge again once the object is gone.
+A program may hold an object that cannot be read, such as a C parser. Until that object is gone, the
+program is *compared by history*: its state includes a digest of the previous state and the call.
 """
 
 from __future__ import annotations
@@ -71,7 +70,8 @@ class RerunState(LocalState):
     owner: ProgramTable
     spares: list[Spare]
     depth: int  # the number of calls in its own history
-    entries: dict[RerunState, Derivation]  # by previous state, a step that may bring a spare here
+    # The known steps into this state, by previous state. A spare may come by any of them.
+    entries: dict[RerunState, Derivation]
     caveats: object  # the state's `caveat_sources`, which a spare must match
 
     @override
@@ -136,11 +136,10 @@ class RerunState(LocalState):
 
     @override
     def shortcut(self, calls: Sequence[HandlerCall], end: LocalState) -> Derivation | None:
-        """Return the recorded step from this state to `end` by `calls`, if the history is long.
+        """Return the recorded step that leads from this state to `end` by `calls`, or None.
 
-        This saves a trace from finding the step's choices by trying every script, where each try
-        repeats all earlier inputs. Return None if the history is short, or no such step is
-        recorded.
+        Without it, a trace must find the step's choices by trial, repeating all earlier inputs each
+        time. That is cheap for a short history, so the result is then None too.
         """
         # `ancestor` ends up as None if the history is short, and so cheap to repeat.
         ancestor: LocalState | None = self
@@ -173,9 +172,9 @@ class RerunState(LocalState):
 
     @override
     def written_form(self, copy: Node) -> None:
-        """Return None, so that no property is blamed for changing the program `copy`.
+        """Return None, which turns off the check that a property has left `copy` unchanged.
 
-        A garbage collection may have made the change.
+        A garbage collection can change a program too, and the property would be blamed.
         """
 
 
@@ -312,9 +311,9 @@ class ProgramTable(table.LocalStateTable):
             state.entries.setdefault(way.previous, way)
 
     def stop_mixing_if_due(self, effects: ScriptedCall) -> bool:
-        """Stop mixing a node's histories if this step has used something that forms omit.
+        """Stop mixing a node's histories if this step has used data that its form omits.
 
-        Return True if mixing stops now and had already happened.
+        Return True if this call stops the mixing, and some histories were mixed already.
         """
         definition = effects.definition
         has_mixed = self.mixes_histories.get(definition.name)
@@ -439,7 +438,7 @@ def count_sealed_readings(definition: NodeDefinition, derivation: Derivation) ->
 
 
 def may_mix_histories(definition: NodeDefinition, program: Node) -> bool:
-    """Return whether a program has used nothing that its form is known to leave out.
+    """Return whether a program's form covers everything that the program has used so far.
 
     A form leaves out the attributes in `ignore`, the absolute time (also that of files), and any
     hidden state that the guards have found.

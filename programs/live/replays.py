@@ -1,11 +1,11 @@
 """Record a run of asyncio programs, replay it, and shrink it to a shorter run that still fails.
 
-A run is recorded as its *origin*, which fixes the choices made while the nodes start, and its
-*turns*. A turn is a step together with its *script*, the option taken at each choice. Any list of
-turns can be replayed, since a turn that is not enabled is skipped.
+A recording has the choices made while the nodes start (its *origin*), and a list of *turns*. A turn
+is one step with its *script*: the option taken at each choice. A replay skips the turns that are
+not enabled, so any list of turns can be replayed.
 
-Runs of other nodes are shrunk by trying every edit, because their steps are memoized. Here each
-attempt runs the programs from the start. So this is plain delta debugging, with a budget.
+Each attempt to shrink must run the programs from the start, which is slow. So the shrinker uses
+delta debugging with a budget, instead of trying every edit.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from .scripts import ScriptedStart
 # the run.
 PATIENCE = 6_000
 PATIENCE_PER_STEP = 8
-TOTAL_FACTOR = 3  # the whole shrinking may take this many times as many steps
+TOTAL_FACTOR = 3  # all shrinking may spend this many times the budget for one success
 START_COST = 5  # starting the programs takes about as long as this many steps
 FIRST_OPTIONS = (0,) * 100  # pads a script, so that further choices take the usual option
 
@@ -98,8 +98,8 @@ class LiveRun:
     ) -> LiveRun:
         """Return a new run that takes each enabled turn, until the property `name` fails."""
         run = cls.begin(observer, origin)
-        # A turn that raises has no entry in `taken`. Unless that is the failure sought, it is
-        # deleted, and the run goes on as if it had been disabled.
+        # A turn that raises is dropped, as if it had been disabled, unless its exception is the
+        # failure to reproduce.
         for step, script in turns:
             if name in run.failures:
                 break
@@ -218,8 +218,8 @@ class LiveShrinker:
     def shrink(self) -> None:
         """Shorten `best` until no edit helps or the budget is spent.
 
-        The boldest edits come first: no steps at all, then none of one node, then ever smaller
-        parts.
+        The largest deletions are tried first: all steps, then all steps of one node, then ever
+        smaller chunks.
         """
         self.adopts([])
         for name in sorted({name for turn in self.best for name in self.nodes_of(turn.step)}):

@@ -31,8 +31,8 @@ class Choice(NamedTuple):
 class OrderedScripts(RandomScripts):
     """Makes a step's choices by a script, and takes option 0 where the script has ended.
 
-    If that disables the step, further scripts are tried in lexicographic order. So every outcome
-    not yet tried takes a later option at one of the recorded `choices`.
+    If those choices disable the step, the next script in lexicographic order is tried. So a caller
+    can reach every untried outcome by picking a later option at one of the recorded `choices`.
     """
 
     def __init__(self, rng: RandomSource) -> None:
@@ -72,9 +72,9 @@ class OrderedScripts(RandomScripts):
     def is_moot(self, options: Sequence[object]) -> bool:
         """Return whether a choice is irrelevant because a crash will interrupt this step.
 
-        Before the interrupted call, the whole call is run as a trial and discarded, so the trial's
-        choices do not matter. Nor does a choice to pause the event loop, which would then never
-        reach the crash.
+        Such a step first runs its handler in full, as a trial that is discarded. The trial's
+        choices are irrelevant. So is the choice to pause the event loop, since a paused loop would
+        never reach the crash.
         """
         if not self.is_cutting or self.call is None or not self.is_program:
             return False

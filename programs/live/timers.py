@@ -23,8 +23,8 @@ from roamcheck.programs.timing import CLOCK, PATIENT_CLOCK
 
 from .network import ProgramCompiler, is_program
 
-# Where a timer is set: a program's line and the functions that led there, or another node's name
-# for the timer. All rounds of a recurring timer have the same site.
+# Identifies a recurring timer across its rounds. For a program, it is the line that set the timer
+# and the calling functions. For any other node, it is the timer's name.
 Site = tuple[str, ...]
 
 
@@ -71,8 +71,8 @@ class PendingTimers:
         if CLOCK in timers or PATIENT_CLOCK in timers:
             clock: Clock = value.node.restore()._loop.clock
             for timer in clock.timers.pending:
-                # A timeout that is renewed while the clock stands still differs only in its *era*,
-                # which numbers the input that led to it.
+                # A timeout may be renewed with the same deadline and site. So the key includes
+                # `era`, the number of the input that set the timer.
                 site = timer.place, *timer.functions
                 key = timer.deadline, timer.era, site
                 if key in self.by_node[node]:  # to classify a timer is slow

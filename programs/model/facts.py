@@ -64,8 +64,8 @@ class ProgramFacts(RuntimeFacts):
             if isinstance(node, Blueprint) and is_program_class(node.kind)
         ]
         self.is_timed = network.latency is not None or has_common_clock
-        # Whether the setting `patient` limits how long a delay may last. It has no effect with a
-        # `latency`, and delays have a length only if all programs share a clock.
+        # Whether a delay must end before the next timer of a program with `patient=True`. That rule
+        # applies only if all programs share a clock and the network has no `latency`.
         self.patience_bounds_delays = has_common_clock and network.latency is None
         # `__init__` may set the settings, so only a program that has been built can tell.
         if any(name not in BUILT_PROGRAMS.get(node, ()) for name, node in blueprints):
@@ -83,11 +83,12 @@ class ProgramFacts(RuntimeFacts):
         }
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
-        # Networks may share a node's declaration, so take only the builds with equal `crashes`.
+        # Several networks may declare the same node. Take only the builds that were made with this
+        # network's `crashes`.
         builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
         assumed = [*self.clock_assumptions(builds), *observed_assumptions(builds)]
         may_crash = bool(network.crashes or network.moves or network.may)  # a move may crash
-        # These two say what a crash does to the disk, which is noise if nothing can crash.
+        # NEVER_LOST and WHOLE_INIT are assumptions about crashes. Omit them if nothing can crash.
         idle = () if may_crash else (NEVER_LOST, WHOLE_INIT)
         assumed += crash_moments(network, [name for name, _ in built])
         if network.disconnects and network.transport == "tcp":
@@ -202,9 +203,9 @@ def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, 
 def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:
     """Return each assumption that a step has relied on, with its node, sorted by text.
 
-    Steps record most of them in `assumed`. The assumption that a peer starts first is derived here,
-    from all runs. It is made if a program's first attempt to connect was never refused, or if its
-    first datagram never arrived before the peer's socket was open.
+    Steps record most of them in `assumed`. One is added here: that a program's peer starts first.
+    It applies if, in every run, the peer's port was open for the program's first attempt to
+    connect, or for its first datagram.
     """
     observed = []
     for name, precisions in builds:

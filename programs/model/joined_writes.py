@@ -86,7 +86,8 @@ def leading_writes(in_flight: Sequence[object]) -> list[Segment]:
         if segment.kind not in DATA or (isinstance(item, Timed) and item.earliest):
             break
         writes.append(segment)
-        if segment.kind == "last data":  # it asks for an answer, so its kind must survive
+        # This kind asks for an answer, so it must be the last one joined.
+        if segment.kind == "last data":
             break
     return writes
 
@@ -134,8 +135,8 @@ def joining_steps(factory: StepFactory, stream: Stream) -> Iterator[Step]:
             yield from factory.receive(execution, channel, arrival)
 
     def fairness_class(step: Step, context: StepContext) -> Hashable:
-        """Return an unjoined delivery's fairness class, since either kind of step gets data
-        across.
+        """Return the fairness class of an ordinary delivery, so that a joined one counts as
+        such.
         """
         # A class begins with its action's name. Fairness treats steps of equal class as one.
         own: Any = step.fairness_class and step.fairness_class(context)

@@ -1,9 +1,11 @@
 """Build the nodes of a network with asyncio programs, and record their settings for the verdict.
 
-`ProgramNodes` extends the builder of ordinary nodes with the guards, stubs and clocks that programs
-need. A *stub* replaces a real function during a node's steps. A *blueprint* is a node's class with
-its constructor arguments. A model may be built several times in one check, and a `Precision`
-records what each build has needed and assumed.
+`ProgramNodes` extends the builder of ordinary nodes. It gives programs their clocks, and keeps them
+from calling the real system. Each node is built from a `Blueprint`: its class and constructor
+arguments.
+
+One check may build the model several times, e.g. after finding that states must include a global. A
+`Precision` records what each build has needed and assumed.
 """
 
 from __future__ import annotations
@@ -171,10 +173,10 @@ class ProgramNodes(ClassNodes):
 
     @override
     def begin_build(self, learned: Learned) -> None:
-        """Prepare a new build, whose states keep the details that earlier builds have needed.
+        """Prepare to build the model again, with the settings in `learned`.
 
-        If those globals or clock details have changed, the known node states are dropped, since
-        other states now count as equal.
+        These say which globals and clock details belong to a state. If they have changed, the known
+        node states are dropped, since states are now compared differently.
         """
         has_new_settings = learned.runtime_settings != self.precision.limits
         if has_new_settings:
@@ -188,7 +190,7 @@ class ProgramNodes(ClassNodes):
             self.table = cast(ProgramTable, self.new_table(self.table.may_merge))
             # Clear this cached property, since its states belong to the old table.
             vars(self).pop("initial_states", None)
-        # This build has what the last build needed. Clear that need, or it would cause a rebuild.
+        # The request for a rebuild has now been met. Clear it, or it would cause another one.
         self.precision.needed = None
         if self.network.latency is not None:
             from roamcheck.model.compiler.faults.ticks import exact_scale
@@ -198,10 +200,10 @@ class ProgramNodes(ClassNodes):
 
     @override
     def order_scope(self) -> Scope:
-        """Return the rule that picks the loops over sets to warn of, as only one order is checked.
+        """Return the rule for which loops over sets get the warning that one order was checked.
 
-        Loops in libraries are picked only if some node is not a program. For programs, the verdict
-        states that limit as an assumption.
+        If all nodes are programs, loops in libraries get no warning. The verdict states an
+        assumption instead.
         """
         from .set_scope import set_scope  # slow to import
 
@@ -215,10 +217,10 @@ class ProgramNodes(ClassNodes):
 
     @override
     def define(self, name: str, blueprint: Blueprint) -> NodeDefinition:
-        """Return a node's definition. A program's allows unreadable objects, such as a C parser.
+        """Return a node's definition. Only a program may hold unreadable objects, such as a C
+        parser.
 
-        `freeze` turns a node into a comparable value. If `lenient`, it notes an unreadable object
-        instead of refusing it, and the program is then compared by its history of inputs.
+        A program that holds one is compared by its history of inputs.
         """
         definition = super().define(name, blueprint)
         if is_program_class(blueprint.kind):
@@ -239,8 +241,9 @@ class ProgramNodes(ClassNodes):
         known = BUILT_PROGRAMS.setdefault(blueprint, {})
         # A replay or a diagnosis builds the program again, possibly during the search.
         earlier = known.get(name)
-        # Keep the earlier builds' `exposed` if clock readings still imitate floats, or if this is a
-        # build for `--deviations`, which may only accompany the main search.
+        # `exposed` names the programs whose clock readings only imitated floats. Keep the earlier
+        # builds' names if readings still do. Also keep them in a build for `--deviations`, which
+        # may run beside the main search.
         keeps_exposed = program._loop.clock.readings.has_stand_ins or program._loop.clock.is_common
         known[name] = BuiltProgram(
             settings=program._settings,

@@ -23,8 +23,9 @@ class PatientTimeouts(UntimedTimeouts):
     def __init__(
         self, factory: StepFactory, node: str, on_busy: Callable[[str, str], None], is_early: bool
     ) -> None:
-        """Prepare the timeouts of `node`. `on_busy` hears of timers that find messages in
-        flight.
+        """Prepare the timeout steps of `node`.
+
+        `on_busy` is called if a timer finds messages in flight.
         """
         super().__init__(factory, node, on_busy, is_early)
         layout = self.layout

@@ -1,8 +1,8 @@
 """Decide which loops over sets get the warning that only one iteration order was checked.
 
-During the steps of asyncio programs, a `SetWatch` records which loops really meet a set with
-several members. Properties, moves and other nodes run unwatched, so for their code that record
-proves nothing.
+A loop needs no warning if it never meets a set with several members. A `SetWatch` finds that out,
+but only during the steps of asyncio programs. So it cannot clear code that also runs elsewhere, as
+in a property.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from roamcheck.programs.runtime.holes import MixedScope, ProgramScope
 def set_scope(network: Network, references: Any, scan: Scan) -> Scope:
     """Return the `Scope` that decides which loops over sets get a warning.
 
-    It is told which code may run unwatched: properties, moves, nodes other than programs, and any
-    method that these name, of any class in `scan`.
+    The scope gets a list of the code that may run outside a program's steps. This covers
+    properties, moves and ordinary nodes, and the methods in `scan` that they name.
     """
     others = {kind for _, kind in node_classes(network) if not is_program_class(kind)}
     handlers = [

@@ -88,10 +88,11 @@ class Sockets(Tcp):
     @staticmethod
     @override
     def plan_links(net: Network, plan: LinkPlan) -> LinkPlan:
-        """Return `plan` without initial links of programs, or links from programs to other nodes.
+        """Return `plan` without the links that programs cannot have.
 
-        A program gets links only by connecting to another program. Raises ModelError if a `Walk`, a
-        move that changes links from outside, involves a program, since no socket could follow it.
+        A program starts with no links, and can connect only to another program. Raises ModelError
+        if a `Walk` involves a program: that move changes links from outside, which no socket could
+        follow.
         """
         nodes = net.initial_nodes()[0]
         programs = frozenset(name for name in nodes if is_program_class(node_class(nodes[name])))
@@ -229,7 +230,7 @@ class StreamExecution(TcpExecution):
                 branches = branch.post(node, send)
                 # A retried segment may wait for a partition to heal.
                 is_urgent &= send.segment.kind not in RETRIED or not self.is_cut(node, send.other)
-            # With `send` as the key, fairness is owed to each request, so none waits for ever.
+            # Fairness is tracked separately for each `send`, so no request waits for ever.
             outcomes += [after.outcome(send, is_urgent) for after in branches]
         yield from outcomes or [Disabled(f"the minimum latency of {node}'s segment has passed")]
 
@@ -446,8 +447,8 @@ class StreamExecution(TcpExecution):
     def put_on_channel(self, channel: Channel, message: Any, connection: int | None) -> None:
         """Queue a message, or discard it if its `connection` has ended.
 
-        A discarded write is never acknowledged, so the writer will notice the end. Hence the cause
-        that it will be told, which is kept in its "ended" slot, is updated here.
+        A discarded write is never acknowledged, so the writer will get an error. The cause of that
+        error is stored in the "ended" slot.
         """
         super().put_on_channel(channel, message, connection)
         node, peer = channel
@@ -473,10 +474,11 @@ class StreamExecution(TcpExecution):
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
-        """Return each possibility for what still arrives from `side.node` on an ending connection.
+        """Return each sequence of `messages` that may still arrive from `side.node` as a connection
+        ends.
 
-        `messages` were in flight. Unless the connection was closed normally (`is_graceful`), each
-        result also has the cause that the reader will be told. `has_left` then means a crash.
+        After a fault, each result also has the cause that the reader will be told, such as "crash"
+        if `has_left`. A normal close (`is_graceful`) has no cause.
         """
         # All the messages after a close, and otherwise each prefix of them.
         remnants = super().remnants(side, messages, has_left, is_graceful)
@@ -492,11 +494,10 @@ class StreamExecution(TcpExecution):
 
     @override
     def notice(self, node: str, other: str, connection: Ended) -> Iterator[StepExecution]:
-        """Tell a program, by one last segment, how a connection has ended, and free its number.
+        """Tell a program that a connection has ended, and free the connection's number.
 
-        The segment is "no answer" if a partition holds back the answer to the program's dial. It is
-        the fault's cause once all data has been read, or at once for a timeout. Otherwise it is
-        "silence", which the socket does not show yet.
+        The program gets one last segment with the cause, such as "timeout". The segment is
+        "silence" if the program's socket should not show the end yet.
         """
         if node not in self.layout.diallers:
             yield from super().notice(node, other, connection)
@@ -523,9 +524,9 @@ def is_datagram(request: Request) -> bool:
 def survivors(messages: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
     """Yield each sequence of segments that may still arrive from a closed socket.
 
-    The first is all of `messages`. But a socket that sends a reset discards its unsent data. So a
-    write longer than one TCP segment may be cut after its first segment, or be lost, along with all
-    later data. "unwanted" is the reset for data that has reached a closed socket.
+    All of `messages` may arrive. But a socket that sends a reset discards its unsent data. So a
+    write longer than one TCP segment may arrive in part or not at all, and all later data is then
+    lost.
     """
     yield messages
     segments = [*map(payload, messages)]

@@ -32,7 +32,8 @@ WILDCARD = {socket.AF_INET: "0.0.0.0", socket.AF_INET6: "::"}
 PROTOCOLS = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
 SERVICES = {"domain": 53, "http": 80, "https": 443}
 FIRST_ADDRESS = IPv4Address("10.0.0.1")
-# By IP version, the first address to make up for nodes whose main address has the other version.
+# A node with an IPv4 address may need an IPv6 address too, or the reverse. These extra addresses
+# are numbered from here, by IP version.
 SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
 # The model-wide setting for how IPv6 is handled, followed by its values.
 IPV6: SettingKey = "", "ipv6"

@@ -106,15 +106,15 @@ class Witness:
 
     def __init__(self, program: Any) -> None:
         self.program = program
-        self.timers: list[tuple[Pending, Timer]] = []  # that are not due yet
+        self.timers: list[tuple[Pending, Timer]] = []  # the timers that are not due yet
         self.tasks: list[asyncio.Task[Any]] = []  # all tasks, kept so that no `id` is reused
         self.names: dict[int, str] = {}  # by address
         self.namesakes: Counter[str] = Counter()  # how many tasks have run each function
         self.fired: tuple[Timer, ...] = ()  # in the last call
-        self.seconds = 0.0  # by which that call advanced the clock
-        self.started: list[Timer] = []  # in that call
-        self.raised: dict[str, str] = {}  # by task, how it failed in that call
-        # The addresses of those errors; references would delay finalizers.
+        self.seconds = 0.0  # how far the last call advanced the clock
+        self.started: list[Timer] = []  # the timers set in the last call
+        self.raised: dict[str, str] = {}  # by task, its error in the last call
+        # The `id` of each error in `raised`. References would delay finalizers.
         self.fatal: set[int] = set()
 
     def now(self) -> int:

@@ -102,8 +102,9 @@ class Copies:
                 gc.enable()
 
     def collect_if_due(self) -> None:
-        """Collect if enough new copies are held; in all generations if the survivors have
-        doubled.
+        """Collect garbage if enough new copies are held.
+
+        The collection is a full one if the number of surviving copies has doubled.
         """
         if not self.is_paused and len(self.held) >= self.survivors + COPIES_PER_COLLECTION:
             # Survivors are freed only by a full collection, which is slow: it visits the whole

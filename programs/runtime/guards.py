@@ -1,13 +1,12 @@
 """Stop a checked asyncio program from using real sockets, clocks and other outside state.
 
-`ProgramGuards` adapts the checks that keep ordinary nodes deterministic. Those may let doubtful
-code pass *on trial*, and test later whether it mattered (`nodes/guards/trial.py`). A program may
-catch any exception and go on, so it is stopped at once instead. `refuse` and `stop` raise, and end
-the check even if the program catches the exception. Programs also run libraries, which must be
-allowed to import modules and read their own installation during a step.
+`ProgramGuards` adapts the checks that keep ordinary nodes deterministic. An ordinary node may make
+a doubtful call *on trial*: the checker tests later whether it mattered. A program is stopped at
+once, and the check ends even if the program catches the exception. But a program's libraries may
+import modules and read their own installed files.
 
-`RUNNING.effects` is the record of a program's step. It is None for other nodes, which get the
-inherited rules.
+`RUNNING.effects` is the record of a program's running step. It is None for other nodes, which get
+the inherited rules.
 """
 
 from __future__ import annotations
@@ -152,11 +151,11 @@ class ProgramGuards(Guards):
 
     @override
     def verify(self, others: Collection[Guards] = ()) -> None:
-        """Run the final checks, and refuse a property that reads real files if a program wrote any.
+        """Run the final checks. Raise ModelError if a program wrote files and other code read
+        files.
 
-        A program writes to its simulated disk, which the property would not see. `others` guard the
-        rest of the model, such as its properties. Their `trial.causes` say where that code opened a
-        file, and `block.query` says where C code read a file.
+        A program writes to its simulated disk, whereas a property would read the real one. `others`
+        are the guards of the code outside the programs.
         """
         super().verify(others)
         block = current_block()

@@ -41,5 +41,8 @@ def excuse(task: Any) -> None:
 
 
 def is_excused(context: dict[str, Any]) -> bool:
-    """Return whether `context` is the report that newer Pythons make for an excused handler."""
+    """Return whether asyncio's error report `context` is about a hang-up that `excuse` allowed.
+
+    Only newer Pythons make this report.
+    """
     return "transport" in context and hasattr(context.get("exception"), "is_excused")

@@ -2,17 +2,14 @@
 
 Objects such as stream writers are hashed by their addresses, which differ from copy to copy. So the
 objects that a program creates get the hash 0 instead. Their order then depends only on how the set
-was built, and is part of the state. Only that one order is explored, and the verdict says so.
+was built. Only that order is explored, and the verdict says so.
 
-An object must keep its hash for life, also when a property looks it up between steps. Yet no class
-may stay patched. So the class is patched only during a step. Between steps, each object belongs to
-a *twin*: a subclass that adds nothing but the hash.
+During a step, the object's class is patched to return 0. The patch is then removed, but the object
+must keep its hash. So between steps the object belongs to a *twin*: a subclass that adds only the
+hash.
 
-Patching costs time in every step. So a class is patched only once the *freezer*, which turns a
-program into a comparable state, has met an instance in a set. The step that led there is then run
-again. Tasks and futures always get the hash 0.
-
-`references` knows what all copies share: classes, functions and the `constants` from import time.
+Patching slows every step. So a class is patched only after one of its instances has been found in a
+set, and the step that put it there is run again. Tasks and futures always get the hash 0.
 """
 
 from __future__ import annotations
@@ -44,7 +41,8 @@ UNSET = object()
 DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
 ONE_ORDER = "only one iteration order of each set is tried"
 SETS = (set, frozenset, weakref.WeakSet)
-SET_MAKERS = {"frozenset", "WeakSet", "all_tasks"}  # and `set`, unless it is that of an `Event`
+# The names that suggest a set. The name `set` is tested apart, since it may mean `Event.set`.
+SET_MAKERS = {"frozenset", "WeakSet", "all_tasks"}
 Objects = dict[int, "weakref.ref[Any]"]  # by address
 set_class = vars(object)["__class__"].__set__  # bypasses `__setattr__`
 
@@ -130,10 +128,9 @@ class ConstantHashes:
     def has_fixed_order(self, members: Sequence[Any]) -> bool:
         """Return whether a set with these members iterates alike in every copy and process.
 
-        The freezer calls this for each set, and makes the order part of the state if it is fixed.
-        Members' classes that still hash by address are patched from now on. If the order may depend
-        on addresses, `has_loose_order` is set: every step then runs twice, to notice if the order
-        matters.
+        If so, its order becomes part of the state. This also patches the members' classes that
+        still hash by address. If the order may depend on addresses, it sets `has_loose_order`.
+        Every step then runs twice, to see if the order matters.
         """
         self.has_met_order |= len(members) > 1
         parts = [*hashed_parts(members)]

@@ -1,10 +1,11 @@
-"""List the exact places at which a delayed input may arrive, among the events of one instant.
+"""List the moments at which a delayed input may reach its receiver, once its delay is over.
 
-By default, an injected delay (a `Hold`) ends when nothing else is left to do. But a late write may
-do harm only between a read and the write that follows it, and a late reply only while its timeout
-is being handled. So the delayed input may also *land* before each *rival*, which is another input
-of its receiver. It may also overlap a rival, in either order, or arrive with what has queued up
-behind it. The search counts all these forms as the same single delay.
+By default, the input arrives when nothing else is left to do. But some bugs need an exact order: a
+late write may do harm only between a read and the next write.
+
+So the delayed input may also arrive just before a *rival*: another input of the same receiver. It
+may overlap the rival, so that one arrives while the other is being handled. It may also arrive with
+the inputs that queued up behind it. Each case counts as a single delay.
 """
 
 from __future__ import annotations
@@ -44,10 +45,10 @@ def is_rival(natural: Event, held: Event, hold: Hold, schedule: Schedule) -> boo
 def may_overlap(late: Event, rival: Event) -> bool:
     """Return whether a delayed input may overlap `rival` and still count as a single delay.
 
-    To overlap is to arrive while the receiver still handles the other input. This is allowed if
-    both bring data or an executor job's result, or if `rival` is a timer and `late` is no attempt
-    to connect. Overlaps with opening or closing connections would multiply the runs for little
-    gain.
+    Two inputs overlap if one arrives while the receiver still handles the other. Data and the
+    results of executor jobs may overlap each other. A rival timer may be overlapped too, though not
+    by an attempt to connect. Opening and closing connections are otherwise left out, since they
+    would multiply the runs for little gain.
     """
     if late.node != rival.node or late.rank is Rank.TIMER:
         return False

@@ -1,16 +1,16 @@
 """Choose which lengths to try when the search delays an input of an asyncio program.
 
-A late message may start a timer, such as a lease. A longer delay shifts that timer too. So each
-length is tried at which the new timer fires just after a timer that was already running.
+There are three rules:
 
-A token that expires by `time.monotonic()` has no timer, and its comparison cannot be watched: it
-may compare dates, or be made in C. So if a program reads its clock after a delay, the longest delay
-is tried in each *span*, a range of lengths in which no further timer fires. That finds any bug that
-occurs from some length on.
-
-Other bugs need a length within a window, as when a server frees a lease after 3 s and its holder
-uses it for 5 s. The window usually begins where the programs change their *reaction*: what they
-send and await before time passes again. So a span is bisected if its ends have different reactions.
+* A late message may start a timer, such as a lease. Try each delay that makes this timer fire just
+  after an older timer.
+* A token may expire by `time.monotonic()`, with no timer, and the checker cannot watch that
+  comparison. So if a program reads its clock after a delay, try the longest delay before the next
+  timer fires.
+* Some bugs need a length within a window, as when a server frees a lease after 3 s but its holder
+  uses it for 5 s. The window usually begins where the programs change their *reaction*: what they
+  send and await right after the delay. So if two lengths get different reactions, bisect the *span*
+  between them.
 """
 
 from __future__ import annotations
@@ -36,13 +36,14 @@ LEAST_WIDTH = MICROSECONDS // 100
 # How often a bisection may go on in both halves. The limit is needed if messages contain the time
 # in a form that TIMESTAMPS misses, since every length then has a different reaction.
 MAX_FORKS = 2
-TIMESTAMPS = re.compile(rb"\d+(?:[.:]\d+)+|\d{4,}|[\w+/-]{24,}")  # or tokens that contain one
+# Matches timestamps, and long tokens that may contain a timestamp.
+TIMESTAMPS = re.compile(rb"\d+(?:[.:]\d+)+|\d{4,}|[\w+/-]{24,}")
 
 
 class Lengthening(NamedTuple):
-    """Candidates for the next length of the last delay in `plan`.
+    """The longer lengths that could be tried next for the last delay in `plan`.
 
-    With its present length, that delay ended after `position` steps.
+    `position` is the number of steps that the run had taken when the delay ended.
     """
 
     plan: Plan
@@ -66,7 +67,7 @@ class Reactions:
         self.last_reading = 0  # the number of the last step that read a clock
         self.pending: list[Sequence[Event]] = [schedule.events]
         self.waits: set[int] = set()  # the step counts after which time passed
-        self.set_at = dict.fromkeys(schedule.timers, 0)  # the step count when each was set
+        self.set_at = dict.fromkeys(schedule.timers, 0)  # by timer, the step that set it
         self.fired: list[Timer] = []
 
     def note(self, event: Event) -> None:
@@ -96,7 +97,7 @@ class Reactions:
         return Trial(plan.length, checksum(*sorted(map(repr, reaction))))
 
     def longer(self, lengthening: Lengthening) -> Plan | None:
-        """Once the execution has ended, return the plan with the next length, if there is one."""
+        """Return a copy of the plan with a longer last delay, or None. Call this after the run."""
         plan, position, _, _, by_timer, by_clock = lengthening
         shifted = [length for length in self.shifts(lengthening) if length > plan.length]
         if by_clock is not None and self.last_reading > position:
@@ -104,8 +105,9 @@ class Reactions:
         return None if by_timer is None else plan.with_length(min([by_timer, *shifted]))
 
     def shifts(self, lengthening: Lengthening) -> Iterator[int]:
-        """Yield each delay length that makes a timer started by the late input fire just after an
-        older timer.
+        """Yield the delay lengths that change the order of two timers.
+
+        The late input may start a timer. Each length makes that timer fire just after an older one.
         """
         _, position, began, ended, *_ = lengthening
         older = [timer for timer in self.fired if self.set_at[timer] <= position]
@@ -127,7 +129,9 @@ class Reactions:
         return [timer for timer in pending if timer in shifted + older] if shifted and older else []
 
     def awaits_reading(self, lengthening: Lengthening) -> bool:
-        """Return whether `longer` will give another plan if a clock is read from now on."""
+        """Return whether a clock reading later in this run would make a longer delay worth
+        trying.
+        """
         return lengthening.by_clock is not None and self.last_reading <= lengthening.position
 
     def bisections(self, plan: Plan, position: int) -> Iterator[Plan]:

@@ -14,7 +14,8 @@ class DeviationLog:
     def __init__(self, schedule: Schedule, at_start: Iterable[DeviationKind]) -> None:
         self.schedule = schedule
         self.entries = [Deviation(kind, step=0) for kind in at_start]
-        # For each index in `entries`, the postponed event that is still to come, and since when.
+        # The postponed events that have yet to happen, each with the time when it was postponed.
+        # The key is the deviation's index in `entries`.
         self.waiting: dict[int, tuple[Event, int]] = {}
 
     def add(self, kind: DeviationKind, length: int = 0, postponed: Event | None = None) -> None:

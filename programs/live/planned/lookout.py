@@ -1,8 +1,9 @@
 """End a run of asyncio programs early if it reaches a state whose future is known.
 
-A *visit* is a state of the run in which the programs are idle. Each is looked up among the states
-of earlier runs (`known_states.py`), and among this run's earlier visits. If a state recurs and no
-program has used the time in between, it will recur for ever, so nothing new lies ahead.
+A *visit* is a moment at which the programs have nothing to do but wait for timers. At each visit,
+the state is looked up among those of earlier runs (`known_states.py`), and of this run. A state
+that recurs within a run will recur for ever, unless a program has used the clock's value in
+between.
 """
 
 from __future__ import annotations
@@ -22,9 +23,9 @@ from .lengths import Lengthening, Reactions
 from .plans import End
 from .routine import Routine
 
-# A run may read BUDGET objects to fingerprint its states: 24 small states, or fewer large ones.
-# Reading LEAST_SIZE objects costs about one step, and a run that meets a known state usually does
-# so early.
+# BUDGET is the number of objects that a run may read to fingerprint its states. It suffices for 24
+# small states, since a run that meets a known state usually does so early. Each state counts as at
+# least LEAST_SIZE objects, which take about as long as one step.
 LEAST_SIZE = 500
 BUDGET = 24 * LEAST_SIZE
 
@@ -52,10 +53,10 @@ class Lookout:
         self.fingerprints = Fingerprints(self.schedule)
         self.budget = BUDGET
         self.visits: list[Visit] = []
-        self.positions: list[Position] = []  # of the visits
+        self.positions: list[Position] = []  # the run's counters at each visit
         self.legs: list[Leg] = []
         self.fit: set[int] = set()  # the visits in a cycle that pass the checks of final states
-        self.future: Future | None = None  # of the last visit, once that is known
+        self.future: Future | None = None  # how the run goes on from its last visit, if known
         self.is_cycle = False
 
     def look(self, routine: Routine) -> End | None:
@@ -105,7 +106,7 @@ class Lookout:
         return visit
 
     def context(self) -> object:
-        """Return a key for all else that decides a run's future, such as the properties checked."""
+        """Return a key for what affects a run besides its state, such as the properties checked."""
         observer = self.run.observer
         habits = [sorted(each) if type(each) is frozenset else each for each in self.habits]
         start_up = self.alternatives.start_up
@@ -140,7 +141,10 @@ class Lookout:
         )
 
     def cycle_start(self) -> int | None:
-        """Return the index of an earlier visit to this state, unless the time was used since."""
+        """Return the index of an earlier visit to the present state, or None.
+
+        A visit does not count if a program has used the clock's value since then.
+        """
         state = self.visits[-1].fingerprint.timeless
         for index in reversed(range(len(self.legs))):
             if state is None or self.legs[index].uses_time:
@@ -164,11 +168,11 @@ class Lookout:
         return bool(goals.suspected)
 
     def leads_to_calm(self, leg: Leg) -> bool:
-        """Return whether repeating the cycle `leg` would find nothing and propose no new run."""
+        """Return whether the run may stop, because repeating the cycle `leg` would add nothing."""
         if leg.unmet_for or not self.visits[-1].can_skip(leg):
             return False
-        # Stop only if all timers are known to recur for ever. Otherwise run to full length, which
-        # alone can show that, for the benefit of later runs.
+        # Stop only if all timers are known to recur for ever. Otherwise run to full length: only a
+        # full run finds out which timers do, and later runs need to know.
         timers = {*leg.fired, *((t.node, t.site) for t in self.schedule.timers)}
         endless = self.habits.endless
         return all(site in endless for _, site in timers)

@@ -1,11 +1,11 @@
 """Define the plans of `check --deviations`, each of which describes one run of asyncio programs.
 
 In the *natural* run nothing is late or broken. A *deviation* is one departure from it, such as a
-delay or a crash. A *plan* lists the deviations of a run, as *moves*. Its *level* is their number,
-where an unlikely deviation counts as several.
+delay or a crash. A plan lists a run's deviations as moves, e.g. "delay this message by 2 s". The
+plan's *level* is its number of deviations. An unlikely deviation counts as several.
 
-Plans hold no states and no indices of steps, so they are small, and outlive a rebuild of the model.
-All times are in microseconds.
+Plans hold no states or step indices, so they are small and stay valid if the model is rebuilt.
+Times are in microseconds.
 """
 
 from __future__ import annotations
@@ -72,15 +72,15 @@ class Delay(NamedTuple):
 
 
 class Appointment(NamedTuple):
-    """A later period, as when a slow timer fires, in which deviations are tried again.
+    """A later period of a run in which the search injects delays and faults again.
 
-    See `appointments.py`.
+    An example is the time when a slow timer fires. See `appointments.py`.
     """
 
     first: int  # the time from which there are deviations again
     last: int  # no run ends before this time
     moments: tuple[int, ...]  # a loop's rounds near these times count as new
-    places: tuple[str, ...]  # of the timers and limits
+    places: tuple[str, ...]  # where the code has this period's timers and limits
     known: frozenset[str]  # the timers and limits that the proposing run has dealt with
     longest_jump: int | None  # None until the search has chosen it
 
@@ -89,10 +89,10 @@ class Appointment(NamedTuple):
 
 
 class Prolong(NamedTuple):
-    """A move that continues a run which would otherwise end, as only endless loops are left.
+    """A move that makes a run go on, although the programs only repeat their endless loops.
 
-    Repeating it lets the search reach any later round, at a higher level. With an `appointment`,
-    the move adds nothing to the level.
+    The run would otherwise end there. Each such move raises the plan's level, unless it has an
+    `appointment`. By repeating the move, the search can reach any later round.
     """
 
     point: Point
@@ -115,7 +115,8 @@ class Habits(NamedTuple):
     is_busy: bool = False  # whether messages keep flowing, with no wait for a timer
     # The ports that open only after a client first tries to connect, or None if not yet known.
     late_ports: frozenset[Port] | None = None
-    last_trend: int = -1  # the time by which every value that nears a limit has been noticed
+    # The time by which the run has noticed every value that is heading for a limit in the code.
+    last_trend: int = -1
 
     @property
     def has_loops(self) -> bool:
@@ -138,7 +139,9 @@ class Span(NamedTuple):
 
 
 class Cycle(NamedTuple):
-    """Rounds of the natural run that differ only in how near some deadlines are."""
+    """A stretch of the natural run that repeats with a `period`, while some deadlines draw
+    nearer.
+    """
 
     began: int
     period: int
@@ -147,7 +150,9 @@ class Cycle(NamedTuple):
 
 
 class Echo(NamedTuple):
-    """Marks a plan as one of a `family`, whose plans make one deviation in different rounds."""
+    """Marks a plan as one of a `family`: plans with the same deviation in different rounds of a
+    loop.
+    """
 
     family: int
     cycle: Cycle
@@ -157,7 +162,7 @@ class Echo(NamedTuple):
 
 
 class IdleState(NamedTuple):
-    """The digests and deadlines by which a state between two steps is compared with others."""
+    """A summary of a state between two steps, used to recognize that state if it recurs."""
 
     now: int
     exact: str
@@ -193,14 +198,14 @@ class Fork(NamedTuple):
 
     state: IdleState
     held: Hashable  # what the delay holds back there, or else the plan's moves
-    elapsed: int  # of the delay
+    elapsed: int  # how long the delay has lasted so far
 
 
 class Plan(NamedTuple):
     moves: tuple[Move, ...] = ()
     cost: int = 0  # the level, without the extra cost of long delays
     habits: Habits = Habits()
-    span: Span | None = None  # around the length of the last deviation
+    span: Span | None = None  # the lengths already tried on either side of `length`
     fork: Fork | None = None
     echo: Echo | None = None
 
@@ -244,7 +249,7 @@ class Plan(NamedTuple):
         return self.cost + excess
 
     def extended(self, *moves: Move, cost: int) -> Plan:
-        """Return the plan with `moves` added. They replace old moves from their first point on."""
+        """Return the plan with `moves` added, dropping old moves at or after the first new one."""
         kept = [move for move in self.moves if move.point.number < moves[0].point.number]
         return Plan((*kept, *moves), self.cost + cost, self.habits, echo=self.echo)
 
@@ -253,7 +258,7 @@ class End(StrEnum):
     """How the execution of a plan ends."""
 
     REST = "rest"
-    CALM = "calm"  # only endless loops have run, up to the QUIET bound of `ending.py`
+    CALM = "calm"  # for a long time, only endless loops have run
     STEP_BOUND = "step bound"
     FAILURE = "failure"
     EXCEPTION = "exception"  # a step raised, but `no_exception` already has a trace

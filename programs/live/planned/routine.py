@@ -1,13 +1,11 @@
-"""Decide when to stop a run with planned delays and faults, by watching which timers only repeat.
+"""Decide when to stop a run of programs that never finish, such as those that send heartbeats.
 
-`programs/live/ending.py` sets the *bound* on a run's length. A timer counts as *endless* if it
-still recurs when a run reaches that bound. This is stored in `Habits`, which later runs inherit.
-Those runs end early, once only endless timers have fired for a long time, each of them repeatedly.
-Endless streams of messages are treated alike.
+The first run goes on to the length bound of `programs/live/ending.py`. Timers that still recur
+there count as *endless*, and are stored in `Habits`. Later runs end early, once only endless timers
+have fired for a long time. Endless streams of messages are treated alike.
 
-A run waits for any other timer, except a *leftover*: a library's long timer that expired in the
-first run too. An example is aiohttp's five-minute request timeout, which expires on every
-WebSocket.
+A run waits for the other timers to fire. The exception is a *leftover*: a library's long timer that
+expired in the first run too, such as aiohttp's five-minute request timeout on a WebSocket.
 
 Times are in microseconds, and the passing of time counts as no step.
 """
@@ -45,8 +43,8 @@ class Routine:
     ) -> None:
         """Begin to watch the run's timers.
 
-        Pass `appointment` if the run has just skipped ahead to such a period of interest. It then
-        does not wait for distant timers, which later jumps of the clock will reach.
+        `appointment` is the later period to which the clock has just jumped, if any. The run then
+        ignores distant timers, which further jumps will reach.
         """
         self.appointment = appointment
         self.bound = bound
@@ -107,7 +105,7 @@ class Routine:
                 self.quiet.rounds[key] += 1
 
     def note_traffic(self) -> None:
-        """Mark this round as no repetition if a pending message was seen at most ROUNDS times.
+        """Clear `is_repeating` if a pending message is still new: seen at most ROUNDS times.
 
         A loop may send only in every fifth round, so messages are counted apart from timers.
         """
@@ -125,9 +123,9 @@ class Routine:
                 self.sending.update((timer.node, timer.site) for timer in fired)
 
     def starved(self) -> Timer | None:
-        """Return a timer that is pending at the run's end, though neither endless nor very long.
+        """Return a timer that faster timers have kept from firing before the run's end, or None.
 
-        Faster timers have then kept it from firing.
+        Endless timers and very long ones do not count.
         """
         if self.calm_time is not None:  # pending timers may date from after the usual end
             return None
@@ -168,7 +166,7 @@ class Routine:
     def awaits_limit(self, event: Event) -> bool:
         """Return whether the run must go on because a program's counter may yet reach a limit.
 
-        The result is False while no endless loops are known: the run is repeated once they are.
+        The first run never waits for that, since it is repeated once its endless loops are known.
         """
         now = self.schedule.now
         if not self.habits.has_loops or self.whole.steps >= self.bound.last_step:
@@ -201,7 +199,7 @@ class Routine:
         return timer.site[0] in self.habits.leftovers and timer.duration > DELAY_LIMITS[-1]
 
     def is_distant(self, timer: Timer, pace: float) -> bool:
-        """Return whether a timer lies beyond the bound, at `pace` steps per microsecond."""
+        """Return whether a timer is due too late to wait for, at `pace` steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
         is_too_many = self.whole.steps + steps >= self.bound.last_step
         if self.appointment and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps:

@@ -1,9 +1,8 @@
-"""Find out which rounds of an endless loop bring new messages, so that the search skips no news.
+"""Find out which rounds of an endless loop send new messages, and so are worth testing.
 
 A worker that polls a queue sets the same timer forever, but its ninth job may be the one that
-matters. The search injects delays and faults only in rounds that are no repetition. A round counts
-as a repetition only if its messages have been seen before, and no later round has a new message.
-One run of full length shows when the last new message comes.
+matters. So the search injects delays and faults in every round up to the last new message. One run
+of full length shows when that message comes.
 """
 
 from __future__ import annotations
@@ -44,10 +43,10 @@ class Traffic:
         return counts
 
     def last_news(self) -> int:
-        """Return when the last new message came, or -1 if new ones came in the run's second half.
+        """Return the time of the last new message, or -1 if new messages seem never to stop.
 
-        Sequence numbers make every message new. So before returning -1, try again, counting
-        messages that differ only in numbers as equal.
+        They seem so if one came in the run's second half. Sequence numbers would make every message
+        new, so a second try ignores the numbers in messages.
         """
         middle = (self.began + self.schedule.now) // 2
         exact = max(map(min, self.times.values()), default=-1)

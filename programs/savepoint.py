@@ -1,9 +1,8 @@
 """Record a program's data in the middle of a step, to compare or restore it later.
 
-The checker needs this to simulate a crash within a step. A `Savepoint`, the base class, walks all
-objects from a root and lists them in `reached`. Unless it `skips` an object, it calls `save`, which
-returns the object's parts and adds to `undo` a function that restores them in place. `save_content`
-does the same for the items of a container.
+The checker needs this to simulate a crash within a step. The base class, `Savepoint`, walks all
+objects from a root and lists them in `reached`. For each object, `save` returns its parts and
+records how to restore it in place. `skips` excludes an object from the walk.
 """
 
 from __future__ import annotations
@@ -33,7 +32,9 @@ class DataSavepoint(SparingSavepoint):
 
     @override
     def skips(self, value: object) -> bool:
-        """Return whether to leave `value` out, as for runtime objects other than files and RNGs."""
+        """Return whether to skip `value`. Of the simulator's objects, only files and RNGs are
+        saved.
+        """
         kind = type(value)
         is_runtime = str(kind.__module__).startswith("roamcheck.programs.")
         return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
@@ -42,7 +43,8 @@ class DataSavepoint(SparingSavepoint):
 class DurableValue(DataSavepoint):
     """A snapshot of one attribute that survives a crash, for testing later whether it has changed.
 
-    `freeze` would report false changes, since it follows a stream in the value to the whole loop.
+    The usual snapshot, `freeze`, would report false changes. If the value holds a stream, `freeze`
+    includes the whole event loop.
     """
 
     def __init__(self, value: object, references: References) -> None:

@@ -36,10 +36,11 @@ READABLE = (*PROGRAM_TYPES, str, int, BaseException)  # these stay readable even
 
 
 class SealedGlobals(dict[str, Any]):
-    """A program's changed globals, by label, if some may lie within an object of a sealed package.
+    """The globals that a program has changed, used when they may include a sealed package's
+    objects.
 
-    The whole dict counts as unreadable. Comparing its data would separate equivalent copies of a
-    program, since a global engine's caches depend on the package's shared variables.
+    States never compare this dict's contents. A global engine's caches, for example, depend on
+    variables that all programs share. So equivalent copies of a program would seem to differ.
     """
 
 
@@ -75,10 +76,10 @@ def opaque_layout(kind: type) -> ClassLayout:
 def shape_unless_sealed(
     shapes: Callable[[Any], Shape], packages: Collection[str], kind: Any
 ) -> Shape:
-    """Return `shapes(kind)`, which describes an instance's parts, or `NO_PARTS` if it is
-    unreadable.
+    """Return `shapes(kind)`, the description of an instance's parts.
 
-    The audit of state comparison then skips the same objects that states omit.
+    Return `NO_PARTS` for an unreadable class. States omit its instances, so the audit that checks
+    state comparison must skip them too.
     """
     return NO_PARTS if is_opaque(kind, packages) else shapes(kind)
 

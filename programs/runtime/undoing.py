@@ -72,8 +72,8 @@ class ProgramSavepoint(SparingSavepoint):
 
     @override
     def skips(self, value: object) -> bool:
-        """Return whether to leave `value` unsaved. What was learned about the model is not
-        undone.
+        """Return whether to leave `value` unsaved. The checker's own findings must survive an
+        undo.
         """
         return super().skips(value) or is_a(value, Precision | Effects)
 

@@ -3,9 +3,8 @@
 asyncio records only the future that a task awaits, its `_fut_waiter`. The task's suspended frames
 show what that future stands for. For example, a frame of `Lock.acquire` has the lock as its `self`.
 
-*Program code* is the user's or a library's. `place_in` finds the user's innermost line in a stack,
-with the library's line `inside` it, and returns None if there is no program code. `depth` counts
-the futures that have been followed, since they may wait for each other in a cycle.
+*Program code* is the user's code or a library's. A future may wait for other futures, even in a
+cycle. So the argument `depth` counts how many have been followed.
 """
 
 from __future__ import annotations

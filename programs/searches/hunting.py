@@ -1,11 +1,11 @@
 """Make the random runs for one seed of a `hunt`, if its network has asyncio programs.
 
-A program can return to an earlier state only by repeating all of its inputs, so these runs never
-backtrack. The *natural run*, without delays or faults, comes first. It shows which ports open late,
-which timers are endless, and how long a run is. The next run has random *deviations* (delays and
-faults). Each further run adds one fault during the recovery from the previous fault.
+The *natural run*, without delays or faults, comes first. It shows which ports open late, which
+timers are endless, and how long a run is. The next run has random *deviations* (delays and faults).
+Each further run adds one fault during the recovery from the previous fault.
 
-Runs use live objects for speed. A failure is confirmed on the slower *guarded model* of `check`.
+For speed, the runs use *live* program instances, which only go forward. A failure is then confirmed
+on the slower *guarded model*, which `check` uses.
 
 Each seed has its own model builder. A shared builder would learn from earlier seeds, so a seed's
 run would differ between processes.
@@ -190,7 +190,8 @@ class ProgramHunt:
     ) -> ImprovisedExecution | None:
         """Rerun with one more fault each time, and return the first run that fails, or else None.
 
-        A run is also returned if it leaves a property undecided that the run `deviant` could judge.
+        `deviant` is the earlier run with random deviations. If it could decide a property and a new
+        run cannot, that new run is returned too.
         """
 
         def prompter(earlier: ImprovisedExecution, number: int) -> Prompter:
@@ -200,8 +201,8 @@ class ProgramHunt:
             return {p.name for p in model.properties if is_testable(p) and lacks_end(p, execution)}
 
         rng = OwnRandom(f"{seed} late")
-        # Add the faults to either run, at random. The run with deviations (`deviant`) may have a
-        # recovery to disturb, but it has usually spent the fault budgets.
+        # Pick at random the run that gets the extra faults. `deviant` may have a recovery worth
+        # disturbing, but it has usually used up the faults that the network allows.
         last = rng.choice((natural, deviant)) if deviant.fault_points else natural
         budget = self.steps + RETRY_STEPS
         for number in range(rng.choice(LATE_FAULTS)):

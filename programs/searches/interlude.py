@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 
 WORK_BEFORE_LEVELS = 80_000  # units of work, about five to ten seconds
 MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the search up for an hour
-# The step budget of the levels if no program has needed the absolute time. It is small, since the
-# exhaustive search then sees all uses of the clock anyway, and a program with a heartbeat could
-# take minutes.
+# The step limit for levels 0 and 1 when states omit the absolute time. The exhaustive search then
+# sees every use of the clock, so a small limit will do. Without it, a program with a heartbeat
+# could take minutes.
 STEPS_WITHOUT_DATES = 4_000
 
 
@@ -95,8 +95,8 @@ class Interlude:
     def after_first_level(self, result: Result) -> Result:
         """Run what is left of levels 0 and 1, and warn if that is impossible."""
         driver = self.driver or self.new_driver()
-        # If states include the absolute time, an endless loop would have kept the search from
-        # finishing. So there is no such loop, and the levels need no step budget.
+        # The levels need no step limit if states include the absolute time. The exhaustive search
+        # has finished, which then proves that there is no endless loop.
         clocks = self.builder.system.learned.runtime_settings
         readers = precision_in(self.builder).clock_readers
         has_dates = any(clocks.get((name, "level"), 0) >= ABSOLUTE for name in readers)

@@ -43,7 +43,7 @@ GROWTH = 4  # the factor by which each turn's budget grows
 # A turn's depth limit is this factor times the square root of its state budget, since a step takes
 # time in proportion to its depth.
 DEPTH_FACTOR = 2
-EVEN_DEPTH = 48  # after a turn of this depth, the full search gets equally many states
+EVEN_DEPTH = 48  # at this depth, the full search gets as many states as the simpler search
 NOTE = "found in a search without overlaps; a trace with one may be shorter"
 
 

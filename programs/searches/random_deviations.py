@@ -40,7 +40,8 @@ PATIENCE = 20  # a deviation is dropped if it stays impossible for this many poi
 # For an endless run, n is drawn from this tuple, and deviations fall in the run's first 1/n. Later
 # rounds mostly repeat.
 ENDLESS_DIVISORS = (1, 4, 16, 16, 64)
-CALM_DIVISORS = (1, 1, 4)  # the same, for a recovery and the quiet stretch after it
+# Like `ENDLESS_DIVISORS`, but for placing a fault in the recovery from an earlier deviation.
+CALM_DIVISORS = (1, 1, 4)
 # The fraction of first faults that are put at the run's end, when there is most state to recover.
 AT_REST = 0.2
 # The choices for a run's longest delay, with their weights. Long delays are unlikely.

@@ -1,12 +1,12 @@
 """Find the failures in a random run of `search`, and shrink them.
 
 A *lead* is a failure that has yet to be confirmed. To test liveness, a run ends with a *calm
-phase*, without faults or delays. A property that does not *settle* there (become and stay true) is
-a lead too, called a *suspicion*. A run is stored as *turns*: steps, each with the choices that it
-made.
+phase*, without faults or delays. Each liveness property should *settle* there: become true and stay
+true. If it does not, that is a lead too.
 
-Shrinking replays turns on live objects, so that the slow model of `check` has to confirm only the
-steps that remain.
+A run is stored as a list of *turns*, each a step and its choices. Shrinking replays the turns
+directly on program instances, which is fast. The slow model of `check` confirms only the shrunk
+run.
 """
 
 from __future__ import annotations
@@ -103,15 +103,15 @@ class RandomLeads:
     def unsettled(self, phase: CalmPhase) -> list[str]:
         """Run a calm phase, and return the properties that do not settle in it.
 
-        The phase starts short, and is lengthened if a property is unsettled. Lengthening may take
-        half of the search's steps in all, plus an allowance. Once that is spent, the result is
-        empty. Properties that are suspected already do not lengthen the phase.
+        The phase starts short, and is lengthened if a property is unsettled and not yet suspected.
+        Lengthening may use about half of all the search's steps. Beyond that budget, return `[]`.
         """
         ledger = self.ledger
         phase.extend(min(MIN_STEPS, longest_calm(phase)))
         # A result such as 1 instead of a bool is a mistake, which no waiting will mend.
         refuse_results(phase, TruthyResult)
-        # Stop watching suspected properties: only a quiescent end could give better evidence.
+        # Drop the properties that already failed to settle in an earlier run. Only a run that stops
+        # completely could give better evidence against them.
         phase.properties = [p for p in phase.properties if p.name not in ledger.suspicions]
         # Limit the lengthening, or else a merely slow protocol would take nearly all the steps.
         if not phase.unsettled() or 2 * self.lengthened > ledger.steps + 4 * SETTLING.steps:

@@ -1,11 +1,11 @@
 """Make the random runs of `search` for asyncio programs, and confirm their failures.
 
-The runs use *live objects*: real program instances that only go forward. For ordinary nodes,
-`search` may fall back on the *graph* of stored states. But a program's step costs about a hundred
-times as much there. So these runs stay live even after an exception has been found.
+The runs use *live objects*: real program instances that only go forward. The alternative is the
+*graph* of stored states, where a program's step is about a hundred times slower. So these runs keep
+using live objects even after an exception has been found.
 
-A *lead* is a failure that has yet to be confirmed. Confirming it often rebuilds the model, and the
-search then restarts with the same seeds. So leads are kept by seed, and outlive a `ProgramRuns`.
+A *lead* is a failure that has yet to be confirmed. Confirming it often rebuilds the model, which
+restarts the search with the same seeds. So leads are stored by seed, and survive the restart.
 """
 
 from __future__ import annotations
@@ -121,7 +121,7 @@ class ProgramRuns(LiveRuns):
         sampler = self.sampler
         if self.alternation is not None:
             self.alternation.add_counts(sampler)
-        # Mark the failures from before the fallback to the graph as shrunk, since they already are.
+        # Failures found with live objects have been shrunk already, so mark them as such.
         found = sampler.counterexamples.items()
         return ending._replace(shrunk=[n for n, hit in found if hit.example <= sampler.graph_from])
 
@@ -137,14 +137,14 @@ class ProgramRuns(LiveRuns):
         `periods` yields the parts of the run: the length at which each ends, and its step weights.
         The base class draws steps by those weights, and calls `advance` for each.
         """
-        # Draw this run's probabilities that a choice within a step, such as whether to split a
-        # write, is made at random instead of by default.
+        # Draw how often this run randomizes the choices within a step, such as whether to split a
+        # write. The other choices take their default.
         self.executor.rates = choice_rates(self.rng, self.sampler.max_steps)
         self.origin = RandomStart(self.rng.getstate(), self.executor.rates)
         self.turns: list[Turn] = []
         self.raising: set[int] = set()  # steps that have raised after an exception was reported
-        # The count of inputs replayed to restore nodes, before this run. `advance` limits its
-        # growth.
+        # Note how many inputs have been replayed so far, so that `advance` can limit this run's
+        # replays.
         self.earlier_repeats = self.executor.objects.repeated_inputs
         # Hold back garbage collection, whose finalizers would change a live program. Also redirect
         # the file and random functions once, rather than in every step.

@@ -30,10 +30,10 @@ STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
 
 
 def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool = False) -> Any:
-    """Return a program's time for the code that has called one of these stubs.
+    """Return the program's simulated time, on behalf of a stub such as `time.time`.
 
-    `unit` is the result's unit in nanoseconds, and `as_date` asks for a real number. The clock gets
-    the caller's frame, since it tracks how the program uses a reading, but not how asyncio does.
+    `unit` is the result's unit in nanoseconds. With `as_date`, the result is a real number. The
+    stub's caller is passed to the clock, which tracks uses by the program but not by asyncio.
     """
     frame: FrameType = sys._getframe(1)
     while module_of(frame).startswith(STUB_PACKAGES) and frame.f_back is not None:

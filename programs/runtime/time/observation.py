@@ -1,17 +1,15 @@
 """Let a property read the simulated clocks of asyncio programs, without changing the programs.
 
-A property is a user's condition on states, and runs between steps, when no program is running. So
-the call stack must show whose clock `time.time()` means. In `a.lease.is_held()`, the method's
-`self` belongs to the program `a`, its *owner*. Code with no single owner, such as the body of
-`one_leader(a, b)`, needs clocks that move together.
+A property is a user's condition on states. It runs between steps, when no program is running. So if
+it calls `time.time()`, the call stack must show whose clock is meant. In `a.lease.is_held()`,
+`self` belongs to the program `a`, its *owner*, so `a`'s clock is read. A function such as
+`one_leader(a, b)` has no single owner. It can read the time only if all clocks move together.
 
-Like a program, the property gets *stand-ins*: objects that pose as numbers and report how they are
-used. States then keep as much of the time as the property uses, so two states that it could tell
-apart are never merged.
+The time returned, a *reading*, is usually an object that poses as a number and reports its uses.
+The search then keeps apart any two states that the property could tell apart.
 
-Here a `clock` is a program's `Readings`, and a *reading* is a time that it returns. `unit` is a
-reading's unit in nanoseconds, and `is_wall` tells the wall clock from the monotonic clock. A `Net`
-is a property's view of all nodes.
+`unit` is always a reading's unit in nanoseconds. `is_wall` selects the wall clock rather than the
+monotonic clock.
 """
 
 from __future__ import annotations
@@ -170,7 +168,8 @@ class ClockObservation:
     def read_common(self, unit: int, is_wall: bool) -> Any:
         """Return the time that all programs share, or raise an error if they share none.
 
-        Unless states hold the absolute time, the result is a `CommonInstant` that means "now".
+        If states hold only relative times, the result is a `CommonInstant`. It stands for "now" on
+        every program's clock.
         """
         if not self.clocks:
             self.refuse(NO_PROGRAM)
@@ -180,15 +179,14 @@ class ClockObservation:
             # A setting such as `clock_limit` may have stopped some clocks, so take the latest.
             latest = max(absolute, key=lambda clock: clock.time.now + clock.drift)
             return self.read(latest, unit, is_wall)
-        # This stand-in means "now" on the clock of whichever reading it is compared with.
+        # When this result is compared with a program's reading, it means "now" on that clock.
         return CommonInstant.of(self.read(self.clocks[0], unit, is_wall))
 
     def read(self, clock: Readings, unit: int, is_wall: bool) -> Any:
-        """Return what the program would read next from `clock`, plus that clock's entry in `waits`.
+        """Return the time on a program's clock, plus the extra delay in `waits[clock]`.
 
-        Unlike a program's own reading, this does not advance the clock by a microsecond. It updates
-        `units` and `has_plain_readings`, from which the caller picks later times to recheck the
-        property.
+        The clock does not advance. `units` and `has_plain_readings` record how it was read. The
+        caller uses them to pick later times at which to recheck the property.
         """
         if clock not in self.clocks:
             self.refuse(NO_PROGRAM)
@@ -237,8 +235,8 @@ class ClockObservation:
     def owner(self, frames: list[FrameType]) -> Any:
         """Return the program whose clock the calling code means, or None if that is ambiguous.
 
-        The innermost frame that works on some program's objects decides. A property of steps gets
-        one node twice, before and after the step, and then the later clock is meant.
+        The innermost frame that uses a program's objects decides. A property may get the same node
+        twice, before and after a step. The later clock is then used.
         """
         for frame in frames if len(self.programs) > 1 else ():
             values = subjects(frame)

@@ -1,24 +1,23 @@
-"""Produce the values that a program gets from `time.time()`, and learn how states must keep them.
+"""Produce the values that a program gets from `time.time()`, called *readings*.
 
-Such a value is a *reading*. The less of the time states hold, the fewer states there are. But two
-states may count as equal only if the program cannot tell them apart. The node's *level* says what a
-state holds:
+The search merges equal states, so a state should record as little about time as possible. But it
+must record all that the program can notice. A node's *level* says how much that is:
 
-    RELATIVE  the age of each reading, up to `memory`; older readings are *forgotten*, and all equal
-    PHASE     also the fraction of the current second, for code that rounds up to whole seconds
-    ABSOLUTE  the time itself; readings are subclasses of `float` and `int`
-    PLAIN     the time itself; readings are real numbers, whose uses cannot be seen
+* RELATIVE: the age of each reading. All readings older than `memory` count as equal.
+* PHASE: also the fraction of the current second, for code that rounds up to whole seconds.
+* ABSOLUTE: the time itself. Readings are subclasses of `float` and `int`.
+* PLAIN: the time itself. Readings are real numbers, whose uses cannot be seen.
 
-Below PLAIN, a reading is a *stand-in*, an object that poses as a number. If a use of it depends on
-more than the state holds, it calls a `need_` method here. That records the need in the shared
-`precision`, and restarts the search. So the level and the memory grow only between searches.
+Below PLAIN, a reading is a *stand-in*: an object that poses as a number. If the program's use of it
+needs more detail, it calls a `need_` method here. The search then restarts with that detail.
 
-From ABSOLUTE on, each reading advances the clock by a microsecond, called *drift*. A reading is
-*exact* if only the start and timers have led to it: after a message, a real clock could show any
-later time. Searches that make one execution at a time give all programs a *common clock*.
+From ABSOLUTE on, each reading advances the clock by a microsecond, called *drift*.
 
-Times are in nanoseconds. `time.now` and the wall clock start at `EPOCH`, and the monotonic clock at
-`UPTIME`. `bare(revealed(t))` turns a stand-in into a real number.
+A real message can arrive at any time. So a reading is *exact* only if nothing but the program's
+start and timers led to it. Searches that run one execution at a time give all programs a *common
+clock*.
+
+Times are in nanoseconds. The wall clock starts at `EPOCH`, and the monotonic clock at `UPTIME`.
 """
 
 from __future__ import annotations
@@ -48,9 +47,9 @@ MILLISECOND = 1_000 * MICROSECOND
 # How many steps may add drift while the time stands still. Without a limit, drift would make new
 # states forever.
 MAX_DRIFTING_STEPS = 20
-# These asyncio functions read the clock only to turn a delay into a deadline, which tells the
-# program nothing. Each value is the number of readings to discount, from that call until the timer
-# is set. `timeout_at` is not listed: when the program's own deadline fires, that reveals the time.
+# These asyncio functions read the clock only to set a timer, so the program does not learn the
+# time. Each value is the number of readings that one call makes, which are ignored. `timeout_at` is
+# not listed: its deadline comes from the program, so its firing reveals the time.
 READINGS_OF_WAIT = {"BaseEventLoop.call_later": 2, "timeout": 3}
 # These modules note when an SQL statement was compiled, only to log its age. Whether it is compiled
 # depends on a cache that all programs share, so their readings must not change a clock.
@@ -82,9 +81,9 @@ def current_observer() -> Observer | None:
 
 
 def may_fill_shared_cache(frame: FrameType) -> bool:
-    """Return whether `frame` is in a sealed package, which may read the clock only on first use.
+    """Return whether `frame` is in a package whose caches all programs share, such as SQLAlchemy.
 
-    A sealed package, such as SQLAlchemy, keeps caches that all programs share.
+    Such a *sealed* package may read the clock only in the program that first fills a cache.
     """
     effects: Any = CURRENT.value
     if effects is None or is_harmless(frame):
@@ -125,15 +124,15 @@ class Readings:
     def may_be_read(self) -> bool:
         """Return whether the program may hold a reading of this clock.
 
-        The level PLAIN implies that some execution has read the clock, so assume that this one has.
-        But a common clock starts at PLAIN, so it counts as read only once it has drifted.
+        A common clock has been read if it has drifted. Any other clock at the level PLAIN is
+        assumed to have been read, since only a reading leads to that level.
         """
         if self.precision.has_common_clock:
             return self.drift > 0
         return self.is_exposed or not self.has_stand_ins
 
     def time_uses(self) -> tuple[int, ...]:
-        """On a common clock, return counts that change when the program may learn the time."""
+        """Return counters that grow whenever the program may learn the time from a common clock."""
         return self.drift, self.calls - self.waiting_calls, self.absolute_uses
 
     def phase(self) -> int | None:
@@ -143,8 +142,9 @@ class Readings:
     def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
         """Return the time in seconds, or in nanoseconds if `unit` is 1.
 
-        The level decides the result's type. To test that a program treats a stand-in like the real
-        number, an audit sets `precision.number`, which then picks one of the two.
+        The level decides whether the result is a stand-in or a real number. If `precision.number`
+        is set, that function decides instead. An audit uses it to test that the program treats both
+        alike.
         """
         moment = self.new_moment(is_wall, is_exact)
         if self.level < ABSOLUTE and self.precision.number is None:
@@ -163,7 +163,7 @@ class Readings:
         None.
         """
         self.calls += 1
-        # `delays` counts restarts and executor jobs, which may also take any time.
+        # Like a message, a restart or an executor job can take any time. `delays` counts both.
         era = None if is_exact or self.time.is_on_time else (self.time.era, self.time.delays)
         return Moment(self, self.calls, era, is_wall)
 
@@ -272,10 +272,10 @@ class Readings:
             self.rank_readings(node, effects)
 
     def rank_readings(self, node: Node, effects: Effects) -> None:
-        """Number the readings that the node still holds, in the order in which they were made.
+        """Give each reading that the node still holds a `rank`: 0 for the oldest, and so on.
 
-        States hold these ranks, since serial numbers only grow, and no state would recur. `freeze`
-        serves only to visit the whole node: each reading that it meets adds itself to `found`.
+        States record ranks because serial numbers grow forever, so no state would repeat. `freeze`
+        is called only to walk the node's data. Each reading that it visits adds itself to `found`.
         """
         found: set[Any] = set()
         self.found = found
@@ -300,7 +300,8 @@ class Readings:
         """Until the step ends, watch for code that recognizes a stand-in, as by `type(t)`."""
         if self.has_stand_ins:
             self.is_exposed = True
-            self.precision.exposed.add(self.name)  # the audit then also tries real floats
+            # The audit will also run this node with real floats.
+            self.precision.exposed.add(self.name)
             watch(self)
 
     # ---- remembering more ------------------------------------------------------------------------
@@ -348,12 +349,13 @@ class Readings:
             self.need("level", PLAIN)
 
     def need_resolution(self, duration: float) -> None:
-        """Have the model's time step (*tick*) divide a duration that the program adds or compares.
+        """Make the model's time step (*tick*) a divisor of `duration`, such as the 5 in `now + 5`.
 
-        With the setting `latency`, time passes in whole ticks, which could otherwise skip the
-        moment at which the duration ends.
+        With the setting `latency`, time passes in whole ticks. Other ticks could skip the moment at
+        which the duration ends.
         """
-        # Skip asyncio's own sums: they become timers, whose durations are taken into account.
+        # Ignore durations that asyncio itself adds. They become timers, which are handled
+        # separately.
         may_matter = self.precision.tick is not None and abs(duration) <= self.time.horizon
         if may_matter and not module_of(caller()).startswith(LIBRARY):
             self.need_tick(abs(duration))

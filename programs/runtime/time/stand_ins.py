@@ -1,28 +1,25 @@
 """Objects that `time.time()` returns in place of floats, to see what a program does with the time.
 
-If states held the absolute time, a periodic program would have infinitely many. So a state holds a
-*reading* of the clock (an `Instant`) only as its distance from now. Readings older than
-`clock.memory` are *forgotten*: they all count as equal.
+If states held the absolute time, a periodic program would have infinitely many. So a state holds
+only the age of each clock *reading* (an `Instant`). Readings older than `clock.memory` are
+*forgotten*: they all count as equal.
 
 Each operation still gives the exact result. If that result depends on more than the state holds,
-the search restarts with more detailed states. To *reveal* a reading is to give the program its
-plain number, which needs such detail.
+the search restarts with more detailed states. That can happen when a reading is *revealed*, which
+means that the program gets its plain number.
 
-An `Instant` is not a `float`, because C code such as `json.dumps` reads a float's subclass
-unnoticed. With any other object, C code must call a method or reject it, which `detection.py`
-notices. Once states hold the absolute time, readings are subclasses of `float` and `int`
-(`Followed`).
+An `Instant` is not a `float`, because C code such as `json.dumps` could then read it unnoticed.
+Once states hold the absolute time, readings are subclasses of `float` and `int` (`Followed`).
 
 The simulated clock stands still between timers, unlike a real one. That has two effects:
 
-* Really, `now - sent > 5` is true after `sleep(5)`. Adding a tiny delay would make every round of a
-  loop a new state. So the later reading merely wins a tie.
-* A real message may arrive at any moment. A number is *inexact* if that would change it, and its
-  `Slack` says how. `clock.uses` warns if the program relies on such a number.
+* On a real clock, `now - sent > 5` is true after `sleep(5)`. Here the later reading wins such a
+  tie. Adding a tiny delay instead would make every round of a loop a new state.
+* A real message may arrive at any moment. A number that depends on that moment is *inexact*, and
+  its `Slack` says how it could differ. `clock.uses` warns if the program relies on it.
 
 `clock.time.now` is in nanoseconds, and starts at `EPOCH`. A clock's *origin* is what it shows then.
-Every reading lies between half of its origin and `LATEST`. Uses of a reading by the `CHECKER`'s own
-modules do not count.
+Uses of a reading by the checker itself do not count.
 """
 
 from __future__ import annotations
@@ -149,11 +146,12 @@ class Moment:
 
 
 def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int) -> Slack:
-    """Return how `difference`, the time between the clock calls `other` and `one`, may really vary.
+    """Return how the time between two clock calls could differ on a real clock.
 
-    The real difference is slightly greater if `one` is the later call. If only timers lie between
-    the calls (they have the same `era`), it is otherwise exact. If not, more time may really have
-    passed, and `start` is the difference without the time between the calls.
+    `difference` is the simulated value of `one - other`. The real value is slightly greater if
+    `one` is the later call, and slightly less if it is the earlier. If the calls have different
+    eras, an input such as a message lies between them. Any amount of extra time may then have
+    passed.
     """
     if one.is_wall and other.is_wall and one is not other:
         clock.uses.assume_wall_clock()  # the verdict assumes that this clock is never set back
@@ -164,7 +162,9 @@ def gap(clock: Source, one: Moment, other: Moment, difference: float, unit: int)
 
 
 def note_use_of_class() -> None:
-    """Switch to more realistic readings if a program inspects a stand-in's class (not `float`)."""
+    """Switch to more realistic readings if a program inspects a reading's class, which is not
+    `float`.
+    """
     # `CURRENT` has the running step, if any. Frame 2 is the caller of the special method.
     program = getattr(CURRENT.value, "node", None)
     loop = getattr(program, "_loop", None) if is_program_class(type(program)) else None
@@ -175,7 +175,8 @@ def note_use_of_class() -> None:
 class StandIn(type):
     """The metaclass of readings, which reports code that inspects a reading's class.
 
-    Getting the class, as by `map(type, ...)`, may go unnoticed, so its uses are watched.
+    A call such as `map(type, ...)` can get the class unnoticed. So the class itself reports being
+    compared, hashed, printed or asked for an attribute.
     """
 
     @override
@@ -200,7 +201,7 @@ class StandIn(type):
 
 
 class ClockReading(metaclass=StandIn):
-    """The base of readings that are not real numbers, and of which states hold only a part."""
+    """The base class of objects that pose as numbers. States record only part of their value."""
 
     __slots__ = ("clock",)
     clock: Source
@@ -217,9 +218,7 @@ class ClockReading(metaclass=StandIn):
         raise NotImplementedError
 
     def shown(self) -> Any:
-        """Return the plain number. States must then determine it, unless the checker itself
-        asks.
-        """
+        """Return the plain number, and count it as revealed unless the caller is the checker."""
         return self.number() if module_of(caller()).startswith(CHECKER) else self.revealed()
 
     @property  # type: ignore[misc]
@@ -337,7 +336,8 @@ class Instant(ClockReading):
         # States do not hold the distance to a time beyond `clock.reach`, such as a deadline that
         # never comes.
         self.is_distant = is_distant = bound is None and value - clock.time.now > clock.reach
-        if not is_distant:  # an idle clock ticks on until `latest` is forgotten
+        # An idle program's clock keeps ticking until `latest` is older than `memory`.
+        if not is_distant:
             clock.latest = max(clock.latest, value if bound is None else bound)
 
     def compared(self) -> tuple[object, ...]:
@@ -355,8 +355,8 @@ class Instant(ClockReading):
             clock.found.add(self.moment)
         if bound is None and self.moment.rank:
             text += f" (reading {self.moment.rank})"
-        # Include the fraction of the second, if states hold it. A property's result may depend on
-        # it, but is cached only by the attributes that the property reads.
+        # Add the fraction of the current second, if states hold it. A property's result may depend
+        # on that fraction, and the property's cache key has only the attributes that it reads.
         return (text,) if clock.phase() is None else (text, clock.phase())
 
     def known_bound(self, is_fresh: bool) -> int | None:
@@ -446,9 +446,9 @@ class Instant(ClockReading):
     def order_against(self, other: Instant) -> None:
         """Have states record enough to tell which of the two instants is earlier.
 
-        If both are forgotten, states must remember the later one. If only one is forgotten, the
-        memory must grow until its bound is no later than the other instant. `need_memory` ignores
-        an amount of zero or less.
+        For a forgotten instant, states know only an upper bound. So `memory` may have to grow until
+        that bound is no later than the other instant. `need_memory` ignores an amount of zero or
+        less.
         """
         own, others = self.used(), other.used()
         if own is not None and others is not None:
@@ -491,7 +491,7 @@ class Instant(ClockReading):
         own, others = self.used(), other.used()
         if other is self:
             return difference
-        if own is not None and others is None:  # swap them, which gives the next case
+        if own is not None and others is None:  # only `self` is forgotten, so swap the operands
             return -(other - self)
         slack = gap(self.clock, self.moment, other.moment, difference, self.unit)
         if own is None and others is not None:
@@ -568,8 +568,8 @@ class CommonInstant(Instant):
 class Elapsed(ClockReading):
     """A number such as `now - last_seen`, where `last_seen` is too old for states to hold exactly.
 
-    States hold only whether the number lies above or below `bound`. Each further `rate` nanoseconds
-    of memory would move the bound by 1. So `now - last_seen > 5` needs only 5 s of memory.
+    States record only a `bound`, such as "more than 5 s". That is enough to decide `now - last_seen
+    > 5`. `rate` is the extra `clock.memory`, in nanoseconds, that would move the bound by 1.
     """
 
     __slots__ = ("bound", "rate", "slack", "value")
@@ -680,9 +680,9 @@ class Followed(metaclass=StandIn):
     def _apply(self, function: Callable[..., Any], *operands: Any) -> Any:
         """Return `function(*operands)` for a non-linear operation, where `self` is an operand.
 
-        If an operand is inexact, a numeric result is a `Duration` that may cross any limit. Any
-        other result, such as the tuple of `divmod`, cannot be tracked, and so gets the warning at
-        once.
+        If an operand is inexact, the result could really be anything. A numeric result is then
+        tracked as a `Duration`. Any other result, such as a tuple, is reported at once for a
+        warning.
         """
         followed = [each for each in operands if issubclass(type(each), Followed)]
         result = function(*(each._number() if is_followed(each) else each for each in operands))
@@ -920,8 +920,8 @@ class Stamp(Followed):
         # If the two are years apart, as with `last = 0`, no delay could matter.
         if not abs(difference) * self._unit < UPTIME / 2:
             return difference, EXACT
-        # `other` is close, so it is a time too, from a message or a file. `_number` is called for
-        # its side effect: the verdict then assumes that the wall clock is never set back.
+        # `other` is near this reading, so it is a timestamp from a message or a file. Calling
+        # `_number` makes the verdict assume that the wall clock is never set back.
         self._number()
         return difference, UNKNOWN if self._is_inexact() else EXACT
 

@@ -27,6 +27,7 @@ class Timeline:
     step = 0  # changes between any two steps
     horizon = math.inf  # a timer that is further away never fires
     era = eras = 0  # the current era, and how many eras have begun
-    delays = 0  # counts restarts and executor jobs, which take any time but begin no era
+    # Counts restarts and executor jobs; their real duration is unknown, but they keep the era.
+    delays = 0
     # Whether only the start and timers have led to this step, so that `now` is the real time.
     is_on_time = True

@@ -48,7 +48,7 @@ class Timers:
         The functions on the stack are noted, since `dormant_timers` selects timers by their names.
         """
         functions = running_functions(sys._getframe(1))
-        # This record reveals a name in `dormant_timers` that matches no function.
+        # Record these functions, to detect a name in `dormant_timers` that matches none.
         self.precision.timer_functions.setdefault(self.name, set()).update(functions)
         if YEAR < deadline - self.time.now < math.inf and self.time.horizon > YEAR:
             self.precision.assume(self.name, "a timer of {} that is over a year away never fires")

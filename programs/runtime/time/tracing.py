@@ -61,9 +61,11 @@ def tracing(
 ) -> Iterator[None]:
     """During the block, trace each frame for which `watch_of` returns a watch.
 
-    With `has_begun`, the step's frames that are already running are traced too. The previous trace
-    function still gets its events. If that is the checker's recorder in C, its Python version gets
-    them. `give_up` is called if some events were missed.
+    With `has_begun`, the step's frames that are already running are traced too. `give_up` is called
+    if events were missed.
+
+    The previous trace function still gets its events. The checker's C recorder gets them through
+    its Python version.
     """
     previous: Any = sys.gettrace()
     recorder = ACTIVE.value  # notes which code the search has reached

@@ -1,19 +1,19 @@
 """Warn if a program could notice that its simulated clock stands still between timers.
 
-After a message, a real clock could show any later time, so a *reading* of the clock is then
-*inexact*. The warning advises the setting `tick`, which lets time pass between timers but costs
-states. Most readings are only logged, stored or used as deadlines. So only three uses get the
+A real message may arrive at any time, so a *reading* of the clock after a message is *inexact*.
+Most readings are only logged, stored or used as deadlines, which is harmless. Three uses get a
 warning:
 
-* a comparison that has only ever had one outcome, although more time could change it,
+* a comparison that always had the same outcome, although more time could change it,
 * sending the reading,
 * converting the reading to a value that cannot be tracked.
 
-A date can still be recognized after it is sent or converted. So it gets the warning only once
-`decisions.py` sees code branch on a date. Until then, the verdict states an assumption.
+The warning advises the setting `tick`, which lets time pass between timers but adds states.
 
-`precision` is shared by the whole search. Its `readings` describes each such use in words, its
-`comparisons` has the outcomes seen at each instruction, and its `warnings` go into the verdict.
+Dates are an exception, since they stay recognizable after being sent or converted. They get the
+warning only once some code branches on a date. Until then, the verdict only states an assumption.
+
+`precision` collects the uses and warnings of the whole search.
 """
 
 from __future__ import annotations
@@ -118,7 +118,10 @@ def warn_of_dates(precision: Precision) -> None:
 
 
 def update_warning(precision: Precision) -> None:
-    """Make the verdict's warning name the first recorded use of a reading, or drop it if none."""
+    """Update the verdict's warning to cite the first recorded use of an inexact reading.
+
+    If no use is left, remove the warning.
+    """
     use = next(iter(precision.readings.values()), None)
     if use is None:
         del precision.warnings["reading"]
@@ -172,7 +175,8 @@ class Uses:
     def converted(self, frame: FrameType, number: float | None) -> None:
         """Record that an inexact reading has been converted to a value that cannot be tracked.
 
-        `number` is that value, or the time that it stands for. It is None if the result is neither.
+        `number` is the result as a number, such as a date's timestamp, or None if it has no such
+        form.
         """
         key = self.name, "converted"
         if self.has_tick or key in self.precision.readings or is_harmless(frame):

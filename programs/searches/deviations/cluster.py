@@ -1,16 +1,16 @@
 """Run the executions of `sweep --deviations` as Spark jobs, and store their outcomes in a folder.
 
-That command tries all executions with a few delays or faults. A *plan* lists those of one
-execution. Each execution proposes further plans, so plans form a tree. A job runs one plan, and as
-much of its subtree as fits into a few seconds. A *fact* is something that a process has recorded
-for the verdict, such as a warning, and an outcome's `news` lists such facts.
+That command tries all executions with a few delays or faults. A *plan* lists the delays and faults
+of one execution. Each execution proposes further plans. A job runs one plan, and then its
+descendants for a few seconds.
 
-Jobs are submitted in batches, called *rounds*. A job's key covers all that its outcomes depend on.
-A violation or a rebuild of the model changes the keys, and wastes the rest of the round. So rounds
-begin small, and grow while nothing changes.
+Jobs are submitted in batches, called *rounds*. A violation or a rebuild of the model makes the rest
+of a round useless. So rounds begin small, and grow while neither happens.
 
-The main process still takes the outcomes in its usual order. If it is killed, it starts over and
-finds them stored. So the verdict depends neither on Spark nor on where a sweep was resumed.
+The main process reads the outcomes in its usual order. If it is killed, it starts over and finds
+them stored. So neither Spark nor an interruption can change the verdict.
+
+A *fact* is something recorded for the verdict, such as a warning.
 """
 
 from __future__ import annotations
@@ -170,8 +170,8 @@ class Template:
             if outcome is not None:
                 has_news |= not outcome.news <= self.jobs.known
                 push(stack, outcome.branches, level)
-        # Discard a worker that has learned new facts, since the next job must not inherit them.
-        # That job may come earlier in the search order, where they are still unknown.
+        # Discard a worker that has recorded new facts. The next job may come earlier in the search
+        # order, so it must start without them.
         if has_news:
             self.worker.process.close()
         return Subtree(self.facts, outcomes).to_text()
@@ -197,7 +197,7 @@ class SweepWorkers(PlanWorkers, SweptSearch):
         self.store = store
         self.load = load
         self.name_of = cache(fact_name)
-        self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
+        self.outcomes: dict[Plan, PlanOutcome | None] = {}  # outcomes not yet used
         self.errors: dict[Plan, str] = {}
         self.version: object = None  # the runner, terms and search for which `outcomes` is valid
         self.round_size = 0
@@ -225,8 +225,8 @@ class SweepWorkers(PlanWorkers, SweptSearch):
         if plan in self.errors:
             self.has_failed = True
             raise WorkerDied(self.errors[plan])
-        # Reject an outcome with a fact that this process lacks, so that the plan is run here.
-        # `news` lists all that the worker knew, since a resumed process may know less than before.
+        # If the worker knew a fact that this process lacks, run the plan here instead. `news` has
+        # all of the worker's facts, even old ones, since a resumed sweep may not know those yet.
         if outcome is None or not outcome.news <= self.known_to(runner):
             self.declined += 1
             return None

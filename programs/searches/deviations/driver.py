@@ -122,7 +122,7 @@ class Driver:
         self.latest: Result | None = None
         self.steps = 0
         self.longest = 0
-        self.housekeeping: tuple[str, ...] = ()  # the lines of a note on the natural run
+        self.housekeeping: tuple[str, ...] = ()  # advice on a library's busy timers
         self.seconds = 0.0
         self.is_interrupted = False
         self.obstacle: str | None = None  # why no further execution can be run
@@ -425,10 +425,9 @@ class Driver:
     def added_to(self, result: Result) -> Result:
         """Return another search's `result`, merged with this driver's findings.
 
-        This driver's counterexample overrides a `holds`, since the other search may miss a bug that
-        needs clocks to advance together. It replaces even a shorter counterexample, which is seldom
-        as realistic. But exceptions raised at different places are both kept, since they may be two
-        bugs.
+        This driver's counterexample wins over a `holds`: the other search may miss a bug that needs
+        clocks to advance together. It also wins over a shorter counterexample, since it is usually
+        more realistic. If both searches found exceptions at different places, both are kept.
         """
         properties = dict(result.properties)
         for name, prop in self.found.items():

@@ -38,7 +38,7 @@ SLOW_ROUNDS = 8  # the most rounds of a slow loop that an epilogue waits for
 STOPS = (HOUR // 60, HOUR // 6, 2 * HOUR, 48 * HOUR, FURTHEST)
 SHORTENING = 8  # after a failure, jumps are shortened by this factor
 FEW_JUMPS = 16  # the most jumps spent to reach an optional time
-MANY_JUMPS = 100  # the most short jumps spent to avoid firing a timeout that a heartbeat renews
+MANY_JUMPS = 100  # the limit on jumps when they are kept shorter than a heartbeat's timeout
 BUSY_STEPS = 50  # the most steps after a jump, if the network does not become idle
 LAST_STEPS = 20
 JUMPS = "once an execution is calm, the clock jumps ahead to the later timers and deadlines of {}"
@@ -169,15 +169,14 @@ class Epilogue:
         return self.greatest_jump // SHORTENING
 
     def is_too_far(self, time: int, longest: float) -> bool:
-        """Return whether reaching `time` takes over MOST_STEPS steps, at two for each jump or
-        wait.
+        """Return whether reaching `time` would take more than MOST_STEPS steps.
+
+        Each jump or wait is counted as two steps.
         """
         return 2 * (time - self.began) > MOST_STEPS * max(longest, self.fastest)
 
     def gentle_jump(self) -> float:
-        """Return a jump length so short that no timeout fires which a heartbeat would have
-        renewed.
-        """
+        """Return a jump length that is too short to trigger a heartbeat's timeout."""
         routine = self.execution.routine
         seen = filter(routine.has_seen, self.schedule.timers)
         renewed = (timer for timer in seen if not routine.fired[timer.site])
@@ -273,7 +272,7 @@ class Epilogues:
         self.reset()
 
     def reset(self) -> None:
-        self.longest_jump = inf  # shorter, once long ones have proved to break the programs
+        self.longest_jump = inf  # reduced once long jumps have caused a false failure
         self.warning: str | None = None  # after the first warning, no more epilogues are run
 
     def follow(

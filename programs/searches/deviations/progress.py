@@ -1,11 +1,11 @@
 """Report the progress of the search by deviations (delays and faults), with an estimated total.
 
-*Level* K is all executions with K deviations. Its size is unknown until it ends, since an execution
-can add more to the level, such as other lengths of its delay. That often doubles the level. The
-estimate assumes that each waiting execution will add as many as the finished ones did on average.
+*Level* K is all executions with K deviations. A level often doubles while it runs, because an
+execution can add others, such as the same delay with another length. The estimate assumes that each
+waiting execution will add the average number so far.
 
-The added executions add yet more, but counting those too overshoots. Halfway through a level of 157
-executions, that gave 260, where this estimate gives 137.
+It ignores what the added executions will add in turn, since that overshoots. Halfway through a
+level of 157 executions, the estimate was 137, or 260 with those included.
 """
 
 from __future__ import annotations

@@ -1,20 +1,16 @@
 """Skip redundant executions in the search that tries delays and faults (*deviations*).
 
-A *plan* lists the deviations of one execution, and its *level* is their number. Two kinds of plan
-are skipped, at the highest level only.
+A *plan* lists the deviations of one execution, and its *level* is their number. At the highest
+level, two kinds of plan are skipped:
 
-The first makes a delay or outage longer. If a reconnecting client is in the same state after each
-attempt, a longer outage shows nothing new. A plan's `Fork` is the state from which it prolongs the
-delay. The plan is skipped if an earlier plan had an equal fork, with at least as much of the delay
-left.
+* A longer delay that shows nothing new. For example, a client may be in the same state after each
+  attempt to reconnect. A plan's `Fork` is the state from which it prolongs a delay. The plan is
+  skipped if an earlier plan waited at least as long from an equal state.
+* An *echo*, which is the same deviation in a later round of a polling loop. The first round is
+  tried first. If its executions soon become periodic, the echoes are skipped.
 
-The second is an *echo*: the same deviation in a later round of a polling loop
-(`live/planned/cycles.py`). Echoes wait until the first round's plans have run, and are skipped if
-those executions become periodic soon enough. A delay in the first round is not prolonged once its
-state recurs, since an echo covers that case.
-
-Both rules may equate states at different times. That is wrong if a program reads its clock after a
-deviation, so the plans skipped on that ground are then run after all.
+Both rules treat states at different times as equal. That is wrong if a program reads its clock
+after a deviation. In that case, the affected plans are run after all.
 """
 
 from __future__ import annotations
@@ -83,7 +79,8 @@ class Repetitions:
         is_known = [self.least_elapsed.get(key, inf) <= elapsed for key in keys]
         for key in keys:
             self.least_elapsed[key] = min(elapsed, self.least_elapsed.get(key, elapsed))
-        # A first-round plan has a stricter test, since its outcome decides which echoes are needed.
+        # A plan in a loop's first round is skipped less readily. Its outcome decides whether later
+        # rounds must be tried.
         if plan.echo is not None:
             return self.admit_in_first_round(plan, plan.fork, plan.echo)
         if any(is_known) and not is_known[0]:
@@ -103,5 +100,8 @@ class Repetitions:
 
 
 def future_of(plan: Plan, fork: Fork) -> Hashable:
-    """Return a key that is equal for plans which behave alike from equal states at `fork`."""
+    """Return a key for what the plan does after `fork`.
+
+    Two plans behave alike from there if their keys and their states are equal.
+    """
     return fork.held, plan.length - fork.elapsed, plan.cost, plan.habits

@@ -140,8 +140,8 @@ class Speculator:
             return None
         if terms_of(runner) != self.terms:
             return None
-        # Report all facts added since this worker started. If an earlier execution has added a
-        # fact, there is no telling whether this execution would have added it too.
+        # Report every fact recorded since this worker started. A fact is recorded only once, so
+        # this execution may also have produced a fact from an earlier one.
         return outcome._replace(news=knowledge(runner) - self.known)
 
 
@@ -217,7 +217,7 @@ class ForkedWorkers(PlanWorkers):
         self.calls = PendingCalls[Plan]()
         self.forecast = deque[Plan]()  # the plans to hand out next
         self.uses_left = 0  # until the forecast is renewed
-        self.outcomes: dict[Plan, PlanOutcome | None] = {}  # that the search has yet to ask for
+        self.outcomes: dict[Plan, PlanOutcome | None] = {}  # outcomes not yet used
         self.version: object = None  # the runner, terms and search for which `outcomes` is valid
         self.news: frozenset[Hashable] = frozenset()  # the new facts in the last outcome returned
 
@@ -231,9 +231,8 @@ class ForkedWorkers(PlanWorkers):
         if version != self.version:
             self.close()
             self.version = version
-        # The previous outcome had new facts (`news`), so the main process has rerun its plan. If
-        # that did not add the facts here, replace the workers. Otherwise all their outcomes would
-        # report those facts, and be rejected.
+        # Replace the workers if they have facts (`news`) that the main process still lacks after
+        # rerunning their plan. All their later outcomes would report those facts, and be rejected.
         if self.news and not self.news <= knowledge(runner):
             for worker in (*self.idle, *self.running.values()):
                 worker.is_stale = True

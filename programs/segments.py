@@ -25,7 +25,7 @@ Kind = Literal[
     "window open",
     "eof",  # the sender writes no more, but still reads
     "close notify",  # an "eof" of TLS, whose sender waits for the peer's own end
-    "notify unread",  # the peer has paused reading, so that wait may time out
+    "notify unread",  # the sender has paused reading, so a "close notify" to it may time out
     "unwanted",  # data has reached a socket that is closed
     "reset",
     # The network says how a connection has ended.
@@ -33,7 +33,7 @@ Kind = Literal[
     "disconnect",
     "crash",
     "timeout",
-    "silence",  # a partition has ended it, but this end has sent nothing that would tell it so
+    "silence",  # a partition has ended the connection, but the program gets no error
     # A write on a connection that a partition has ended unnoticed, and the network's answer.
     "probe",
     "probe lost",
@@ -47,7 +47,8 @@ ANSWERS = ("accept", "refuse", "no answer")
 ENDINGS = ("close", "disconnect", "crash", "timeout", "silence")
 DATA = ("data", "last data")
 PROBE_ANSWERS = ("probe lost", "probe refused")
-# One read gets up to this many writes, or all in flight. Trying every count takes quadratic time.
+# A read joins either up to this many writes, or all writes in flight. Trying every count would take
+# quadratic time.
 MAX_JOINED = 4
 # The last bytes that the simulated TLS writes. The socket turns them into a "close notify".
 CLOSE_NOTIFY = b"\0the close_notify of plain TLS\0"

@@ -5,8 +5,9 @@ timers. The other names resume a stopped event loop, or run an executor job.
 """
 
 CLOCK = "<clock>"
-PATIENT_CLOCK = "<patient clock>"  # waits until no message is in flight anywhere
-PAUSED = "<paused loop>"  # resumes a loop that stopped for an overlap; that takes no time
+PATIENT_CLOCK = "<patient clock>"  # like CLOCK, but fires only when no message is in flight
+# Resumes a busy loop that was paused to let another input arrive. Resuming takes no time.
+PAUSED = "<paused loop>"
 SPINNING = "<spinning loop>"  # resumes a loop that never becomes idle; that may take a tick
 RESUMING = (PAUSED, SPINNING)
 JOB = "<job "  # begins the name of each timer that runs an executor's job; that takes no time

@@ -76,10 +76,9 @@ class WaitSet(set[Any]):
         return repr(set(self))
 
     def ordered(self, user: FrameType) -> list[Any]:
-        """Return the members in this set's order.
+        """Return the members in this set's order, which the search chooses on first use.
 
-        If there is no order yet, the search chooses one. It skips that if the order cannot matter
-        to the iterating frame, `user`.
+        No choice is made if the order cannot matter to `user`, the frame that iterates.
         """
         known = [member for member in self.order if member in self]
         if len(known) == len(self):
@@ -115,10 +114,13 @@ def is_indifferent(user: FrameType, members: list[Any]) -> bool:
 
 @lru_cache(1024)
 def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
-    """Classify the iteration at `offset` if its order may be irrelevant, or else return None.
+    """Return the kind of iteration at `offset`, or None if it is neither of these:
 
-    Two kinds qualify: a loop that only cancels tasks, and a `gather` whose results are dropped.
-    `file` only completes the cache key, since code objects from different files can be equal.
+    * A loop that only cancels tasks.
+    * A `gather` whose results are dropped.
+
+    In both, the order may be irrelevant. `file` only completes the cache key, since code objects
+    from different files can be equal.
     """
     for node, parents in syntax_at(code, offset):
         # From Python 3.12 on, the position of a loop is that of its iterable.

@@ -52,8 +52,8 @@ class ProgramSampling(Sampling):
     def live_runs(self, builder: NetworkBuilder, sampler: Sampler, memory: Memory) -> LiveRuns:
         """Return the object that makes random runs on the latest build of the model.
 
-        `memory` lists the runs that found nothing in earlier builds. They are skipped: a run that
-        has caused no rebuild would go the same way in all later builds.
+        The runs in `memory` are skipped. They found nothing in earlier builds and caused no
+        rebuild, so they would go the same way again.
         """
         self.builder = builder
         return ProgramRuns(builder, sampler, memory, self.found, self.alternation)
@@ -73,9 +73,9 @@ class ProgramSampling(Sampling):
 
     @override
     def compared_states(self, is_late: bool) -> int:
-        """Return how many states to search for a shorter trace than the sampled one.
+        """Return how many states may be searched to find a shorter trace than the random one.
 
-        That can take as long as the sampling, so it is left out once the time limit has passed.
+        That search can be as slow as the random runs, so it is skipped after the time limit.
         """
         return 0 if is_late else COMPARED_PROGRAM_STATES
 

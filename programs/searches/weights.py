@@ -1,16 +1,18 @@
 """Choose how likely each step is in a random run of asyncio programs.
 
-A run draws among the enabled steps in proportion to their *weights*. A *period* is a part of a run
-with fixed weights. A *plan* is the list of digits that Hypothesis has drawn for a run.
+A run picks among the enabled steps in proportion to their weights. The weights stay fixed for a
+*period* of the run. They depend on its *plan*, a list of digits drawn by Hypothesis.
 
-A fault is possible at nearly every step. If it were as likely as any other step, the fault budget
-would be spent before a cluster has even formed. So each run draws how often its faults happen.
+A fault is possible at nearly every step. With an ordinary weight, all allowed faults would happen
+before a cluster has even formed. So each run draws how often its faults happen.
 
-*Node steps* are the nodes' own work, such as deliveries and timeouts. No weights for them suit all
-bugs. In the Raft library raftos, equal weights most often elect two leaders. But commands are
-committed only while messages are faster than timers, and conflict only if a node has stalled. So
-each run uses one of three strategies: equal weights, stalls, or *swarm testing*, in which random
-weights nearly remove some kinds of step.
+For the nodes' own steps, such as deliveries and timeouts, no weights suit all bugs. In the Raft
+library raftos, equal weights are best at electing two leaders. But conflicting commits need fast
+messages and a stalled node. So each run uses one of three strategies:
+
+* "uniform" gives equal weights.
+* "stalls" favours messages over timers, and holds up a node or some steps.
+* "swarm" gives random weights, which nearly remove some kinds of step.
 """
 
 from __future__ import annotations
@@ -65,12 +67,12 @@ class ProgramPlanner(Planner):
         return constant(dict(enumerate(self.paced(drawn, rng))))
 
     def paced(self, weights: Sequence[float], rng: Random) -> list[float]:
-        """Return a copy of `weights` in which faults and other environment steps get new weights.
+        """Return a copy of `weights` with new random weights for faults and other environment
+        steps.
 
-        For each action, such as "crash", draw the mean number of steps until it happens. The
-        resulting weight is divided among the action's steps. A *fair* step, which must happen
-        eventually (such as a restart), gets the undivided weight, and a mean of at most
-        LONGEST_STALL.
+        Each action, such as "crash", gets one weight, which its steps share. A *fair* step is one
+        that must happen eventually, such as a restart. It gets the whole weight, and comes within
+        LONGEST_STALL steps on average.
         """
         rates: dict[str, float] = {}
         paced = [*weights]
@@ -89,7 +91,7 @@ class ProgramPlanner(Planner):
 
     def stalls(self, rng: Random) -> Periods:
         """Yield periods in which messages outrun timers, and one node or some steps may stall."""
-        # The weight of the steps that move clocks, where a delivery has 1.
+        # The weight of a step that advances a clock. A delivery weighs 1.
         patience = log_uniform(rng, 1 / 64, 1 / 2)
         moving = WAIT if WAIT in self.sizes else "timeout"
         usual = self.paced([patience if s.action == moving else 1.0 for s in self.steps], rng)
@@ -116,15 +118,15 @@ class ProgramPlanner(Planner):
 
 
 def choice_rates(rng: Random, length: int) -> tuple[float, float]:
-    """Draw two probabilities that a choice within a step is made at random instead of by default.
+    """Draw two probabilities of making a random choice, not the default one, within a step.
 
-    The first is for the simulated loop and kernel, as in splitting a write. It may be as low as 1 /
-    `length`, since a run that splits every write would not get far. The second is for the user's
-    own choices, and is 1 in half of the runs.
+    The first is for the simulated loop and kernel, such as whether to split a write. It may be as
+    low as 1 / `length`, since a run that splits every write would not get far. The second is for
+    choices in the user's code, and is 1 in half of the runs.
     """
     return 1 / log_uniform(rng, 1, length), rng.choice((1, 1, 1 / 4, 1 / 16))
 
 
 def log_uniform(rng: Random, low: float, high: float) -> float:
-    """Draw a number such that each order of magnitude is as likely: 1 to 10 as 10 to 100."""
+    """Draw a number on a logarithmic scale: the range 1-10 is as likely as 10-100."""
     return float(low * (high / low) ** rng.random())

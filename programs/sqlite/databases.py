@@ -1,23 +1,23 @@
 """Replace the connections and cursors of `sqlite3`, so that they use a program's simulated disk.
 
 SQLite is written in C, and would open a real file. So each connection works on a private database
-in memory. It reloads that database whenever the simulated file has changed, and stores it when a
-transaction commits. A crash therefore rolls back, and the file can be copied or deleted.
+in memory. It reloads that database whenever the simulated file has changed. At a commit, it stores
+the database's bytes (its *image*) in the file. A crash therefore rolls back, and the file can be
+copied or deleted.
 
-* A connection's `_session` has its file and its lock: UNLOCKED < READING < WRITING < EXCLUSIVE. A
-  statement with rows left to fetch holds a lock too. Another connection's read lock blocks a
-  commit, unless the file has a write-ahead log (is `LOGGED`).
-* `prepare` loads the latest commit, and returns a `Plan` with the lock that a statement needs.
-  `perform` takes that lock, runs the statement and records it. At the end of a transaction,
-  `release` unlocks and stores the database's bytes, its *image*.
-* `run` and `muted` execute the checker's own statements, unseen by the program's callbacks.
-* The checker must compare program states, but SQLite hides much of its state. So connections are
-  compared by their history: settings, uncommitted statements, results of SQL functions, and each
-  cursor's `Progress`. A `Detail` is a counter that is compared only once the program reads it.
-* `RUNNING.effects` is None outside a program's steps, as while a property is evaluated. Then, and
-  after a crash, `session.is_running()` is False, and no file or lock may change.
-* `raise_error` gives the program an SQLite error. If `can_wait()`, the caller is aiosqlite, whose
-  call is retried after "BUSY". `refuse_sql` and `refuse_real` end the check as unsupported.
+A connection's `_session` has its file and its lock: UNLOCKED < READING < WRITING < EXCLUSIVE. For
+each statement, `prepare` finds the lock that it needs, and `perform` takes the lock and runs it.
+`release` ends a transaction. The checker's own SQL goes through `run` or `muted`, which hide it
+from the program's callbacks.
+
+The checker must compare program states, but SQLite hides much of its state. So connections are
+compared by their history, such as their settings and uncommitted statements.
+
+Files and locks change only while the program takes a step (`session.is_running()`). They do not
+change while a property is evaluated.
+
+`raise_error` gives the program an SQLite error. `refuse_sql` and `refuse_real` end the check as
+unsupported.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ SETTERS = (
     *("setlimit", "setconfig", *OBSERVERS),
 )
 EXECUTORS = ("execute", "executemany", "executescript")
-BARRIER_QUERY = "PRAGMA database_list"  # the guard against real writes uses it to list files
+BARRIER_QUERY = "PRAGMA database_list"  # the checker runs this to detect writes to real files
 SHARED_MEMORY = re.compile(r"file:([^?]+)\?.*\bcache=shared|file:(/[^?]*)\?.*\bvfs=memdb")
 
 
@@ -117,7 +117,7 @@ class Shortcuts:
     def backup(self, target: Any, **options: Any) -> None:
         """Copy the database to `target`. Either may have a file on the disk."""
         require_usable(self)
-        is_logged = False  # a copy inherits WAL mode, which a database in memory cannot show
+        is_logged = False  # whether the source file is in WAL mode, which the copy inherits
         if isinstance(self, Connection):
             acquire_for_backup(self, READING)
             is_logged = self._session.format() == LOGGED
@@ -155,16 +155,16 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         # Record these two options for comparing states, since no attribute exposes them.
         session.settings["detect_types"] = options.get("detect_types", 0)
         session.settings["timeout"] = options.get("timeout")
-        release(self, must_commit=False)  # notes the transaction that autocommit=False begins
+        release(self, must_commit=False)  # with autocommit=False, record the open transaction
 
     @override
     def __call__(self, sql: str, /) -> Any:
-        """Compile a statement, or end the check if it was not started by `perform` or `muted`.
+        """Compile a statement, or end the check if the program has bypassed our cursors.
 
-        This catches a plain `sqlite3.Cursor`, which would ignore the simulated file but also calls
-        this method.
+        A plain `sqlite3.Cursor` would ignore the simulated file. Every cursor calls this method, so
+        it is caught here.
         """
-        if sql == BARRIER_QUERY:  # the guard against real writes asks which files are open
+        if sql == BARRIER_QUERY:  # the checker is looking for writes to real files
             return muted(self, partial(super().__call__, sql))
         if not (self._session.is_performing or self._session.is_muted):
             refuse_sql("calls a base class of sqlite3 directly", "use cursor() or super()")
@@ -453,7 +453,7 @@ def wait_to_commit(cursor: Cursor) -> None:
 
 
 def fetch(cursor: Cursor, action: Callable[[], Any]) -> Any:
-    """Call `action`, which takes one row or all, and note how far the statement has got."""
+    """Call `action` to fetch one row or all rows, and update the cursor's `Progress`."""
     connection: Any = cursor.connection
     require_usable(connection)
     if (progress := cursor._progress) is None:  # no rows are left, so there is no lock to follow
@@ -496,7 +496,7 @@ def reset(cursor: Cursor) -> None:
 
 
 def after_statement(connection: Connection) -> None:
-    """Commit or finish closing, if that was postponed for statements that have now all ended."""
+    """Carry out a postponed commit or close, once the statements that held it up have ended."""
     session = connection._session
     if not session.is_running():
         return
@@ -505,7 +505,7 @@ def after_statement(connection: Connection) -> None:
         if session.transaction and not connection.in_transaction and not is_writing(session):
             release(connection, must_commit=True)
     elif session.unfinished():
-        set_lock(connection, session.lock)  # closed, but other connections still meet its lock
+        set_lock(connection, session.lock)  # a closed connection's cursors keep its lock
     else:
         session.kept_lock = UNLOCKED  # the lock kept by `locking_mode = EXCLUSIVE`
         set_lock(connection, UNLOCKED)
@@ -583,10 +583,10 @@ def in_own_thread(base: type, name: str) -> Callable[..., Any]:
 
 
 def recording(name: str) -> Callable[..., Any]:
-    """Return a version of a setter, such as `create_function`, that records its arguments.
+    """Wrap a setter, such as `create_function`, so that it records its arguments.
 
-    SQLite does not expose these settings, yet comparing states needs them. The record's key has the
-    call's strings and numbers, so redefining an SQL function replaces the earlier record.
+    Comparing states needs these settings, and SQLite does not expose them. Redefining an SQL
+    function replaces its earlier record.
     """
 
     def method(connection: Connection, /, *arguments: Any, **options: Any) -> Any:
@@ -594,7 +594,8 @@ def recording(name: str) -> Callable[..., Any]:
         session = connection._session
         key = name, *(each for each in arguments if isinstance(each, str | int))
         session.settings[key] = arguments, options
-        # Hide our own statements from observers, and note what the program's functions return.
+        # Wrap the callbacks: hide our SQL from authorizers and tracers, and record the results of
+        # SQL functions.
         if name in (*OBSERVERS, "create_function"):
             wrap = partial(unless_muted if name in OBSERVERS else noting_results, session)
             arguments = tuple(wrap(each) if callable(each) else each for each in arguments)
@@ -666,11 +667,14 @@ def with_owner(
 
 @cache
 def combined(factory: Any, own: type) -> Any:
-    """Return a class like the program's `factory`, whose calls of `super()` lead to `own`."""
+    """Return a class that combines the program's `factory` with our class `own`.
+
+    Calls of `super()` in the factory then reach `own`.
+    """
     if factory in (Base, BaseCursor):
         return own
     if not isinstance(factory, type):
-        # A factory that is no class is safe for a database in memory, which has no file to bypass.
+        # A database in memory has no file to bypass, so any callable may be its factory.
         if own in (MemoryConnection, MemoryCursor):
             return factory
         refuse_real("SQLite with a factory that is no class")

@@ -2,8 +2,8 @@
 
 A program's simulated clock can be coarse, so the checker warns if a date decides something. But
 SQLite compares in C, where `time/decisions.py` cannot see it. So this module guesses from the
-statement's text and the data. It flags a statement that uses a column of dates other than by
-selecting or assigning it.
+statement's text and the data. Selecting or assigning a column of dates is harmless. Any other use
+is flagged.
 """
 
 from __future__ import annotations

@@ -1,23 +1,21 @@
 """Simulate the files of an SQLite database, and the locks between a program's connections.
 
-Each connection has a `Session`. Its *rivals* are the other connections to the same file, and an
-*image* is the bytes of a whole database. Many connections may be `READING`, and one of them
-`WRITING`. A commit needs `EXCLUSIVE`, which allows no reader, unless there is a write-ahead log.
+Each connection has a `Session`. Its *rivals* are the other connections to the same file. Many
+connections may be `READING`, and one of them `WRITING`. Without a write-ahead log (WAL), a commit
+must wait until nobody else reads.
 
-In WAL mode, commits go to the "-wal" file, and only a *checkpoint* brings them to the main file. A
-real log is a growing list of pages, so the checker would never see the same state twice. Our log
-holds only the latest image, and a checksum of its main file.
+In WAL mode, commits go to the "-wal" file, and a checkpoint later copies them to the main file. A
+real log keeps growing, so the checker would never see the same state twice. Our log holds only the
+latest *image* (the bytes of the whole database), and a checksum of the main file.
 
-Invariants:
+Files hold only committed data, and a commit is one call of `Disk.store`. Locks are found in two
+places: `disk.transactions` for transactions, and `disk.cursors` for unfinished queries. The second
+is a weak set, since freeing a cursor ends its lock.
 
-* Files hold only committed data, and a commit is one call of `Disk.store`.
-* `disk.transactions` lists the connections that hold a lock, except through an unfinished query. A
-  query's lock ends when its cursor is freed, so it is looked up in the weak set `disk.cursors`.
+The checker may crash the program before or after a `lasting` block. A `housekeeping` block saves
+nothing new, so no crash is tried there.
 
-An inode's `data` is None while it is an unchanged real file. The checker may crash the program
-before or after each `lasting` block, but not within `housekeeping`, which saves nothing new.
-`raise_error` gives the program an SQLite error, whereas `refuse_sql` and `refuse_real` end the
-check.
+`raise_error` gives the program an SQLite error. `refuse_sql` and `refuse_real` end the check.
 """
 
 from __future__ import annotations
@@ -60,7 +58,7 @@ class Log:
         """Take the latest image from the "-wal" `file`, or from `main` if that file is empty."""
         self.main = main
         self.file = file
-        self.image = file.read()[:-CHECKSUM_SIZE] or main.data  # None: that of the real main file
+        self.image = file.read()[:-CHECKSUM_SIZE] or main.data  # None if the real file is unchanged
         self.written = main.data, file.data  # the contents that SQLite last gave both files
         self.users = 0  # a dropped connection counts, as only the garbage collector closes it
         self.commits = 0  # by this count, a reader notices that it is out of date
@@ -99,10 +97,11 @@ class Session:
         self.lock = UNLOCKED  # of its transaction
         self.kept_lock = UNLOCKED  # kept between transactions with `locking_mode = EXCLUSIVE`
         self.log: Log | None = None
-        self.began_at = 0  # the commits in the log when it began to read
+        self.began_at = 0  # the log's commit count when this connection began to read
         self.seen_commits = 0  # `began_at`, plus this connection's own commits since
         self.needs_log = False  # whether the main file lacked some of the commits seen
-        # The open transaction's statements, by which states are compared: SQLite hides its data.
+        # The statements of the open transaction. The checker compares these, since SQLite hides
+        # uncommitted data.
         self.transaction: list[tuple[Any, ...]] = []
         # Whether the transaction has written pages. If so, it commits even with an unchanged image.
         self.has_rewritten = False
@@ -206,8 +205,7 @@ class Session:
         file = file_at(f"{self.path}-wal")
         if log is None and self.format() != LOGGED and not (file and file.size()):
             return
-        # The database and the "-wal" file at these paths must belong to the same log, or both to
-        # none.
+        # End the check if the database has been separated from its "-wal" file, as by a rename.
         if self.is_moved() or log is not next((o for o in self.logs if o.file is file), None):
             refuse_sql("opens a database that was parted from its -wal file", CLOSE_FIRST)
         if not self.inode.size():  # SQLite discards the log of a deleted database
@@ -247,10 +245,10 @@ class Session:
 
     @housekeeping
     def checkpoint(self, log: Log) -> None:
-        """Copy the log's image to the main file, unless a reader began before the last commit.
+        """Copy the log's image to the main file, unless a reader still sees an older commit.
 
-        With such a reader, SQLite would copy only some pages. A program could not rely on that
-        file, so nothing is copied.
+        In that case SQLite would copy only some pages. A program could not rely on the result, so
+        we copy nothing.
         """
         if not any(rival.blocks_checkpoint() for rival in self.rivals()):
             log.write(log.main, log.image)
@@ -295,9 +293,10 @@ class Session:
         return self.log is None and bool(self.rival_lock())
 
     def require_lock(self, lock: int) -> None:
-        """Raise SQLite's own error unless this connection can have `lock`. This takes no lock.
+        """Check that this connection could take `lock`, and raise SQLite's error if not.
 
-        Real SQLite would wait first. That is skipped, since the blocked program could free no lock.
+        No lock is taken. Real SQLite would wait first, but a blocked program could free no lock
+        meanwhile.
         """
         # With these options of a URI, a conflict follows other rules than those modelled here.
         for rival in self.rivals():

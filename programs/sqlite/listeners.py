@@ -35,7 +35,7 @@ class Listener(NamedTuple):
     key: Any
     arguments: tuple[Any, ...]
     options: dict[str, Any]
-    state: tuple[object, ...]  # the values by which states compare it; a key is not comparable
+    state: tuple[object, ...]  # stands in for the key when states are compared
 
 
 class Listeners(Global):
@@ -51,7 +51,7 @@ class Listeners(Global):
             if not isinstance(key.dispatch_target, type):  # only a class takes a listener twice
                 return
             key = type(key)(key.target, key.identifier, partial(key.fn), key.dispatch_target)
-        if options.pop("once", False):  # it must stay used up when it is added for the next step
+        if options.pop("once", False):  # a one-time listener must not fire again in a later step
             key = key.with_wrapper(sys.modules["sqlalchemy.util"].only_once(key.fn, False))
             state += (key,)
         self.add(Listener(key, arguments, options, state))
@@ -97,7 +97,7 @@ def as_real(method: Callable[..., object], /, *arguments: Any, **options: Any) -
 
 
 def outside_caller() -> FrameType | None:
-    """Return the frame that has called the `event` module, unless it is SQLAlchemy's own."""
+    """Return the frame that called SQLAlchemy's `event` module, or None for an internal call."""
     frame: Any = sys._getframe(3)  # behind the stub and its dispatcher
     while module_of(frame) == "sqlalchemy.event.api":
         frame = frame.f_back
@@ -120,8 +120,8 @@ def own_listeners() -> Listeners:
 
 def listen(_node: object, key: Any, /, *arguments: Any, **options: Any) -> None:
     if outside_caller() is not None and is_shared(key) and is_faithful():
-        # Pause the guards against impure code. On meeting new code, they would remove the program's
-        # listeners in the middle of this call.
+        # Pause the checks for impure code. If they met new code during this call, they would remove
+        # the program's listeners.
         handler_effects("listen").unguarded(own_listeners().listen, key, arguments, options)
     else:
         as_real(key.listen, *arguments, **options)

@@ -1,13 +1,13 @@
 """Simulate SQLite's `check_same_thread`: only the thread that opened a connection may use it.
 
 A checked program's event loop and executor jobs all run in one real thread, so `sqlite3` itself
-would never object. The search normally tries both cases: two jobs of a pool share a thread, or they
-do not. But if the opening code tells threads apart, as with a `threading.local`, the thread that
-`thread_locals.py` has chosen for the job is used here too.
+would never object. Instead, each connection gets an `Owner`, which remembers its simulated thread.
 
-`RUNNING.job` is the running job, or None in the event loop. Its `is_in_thread_of` records, for each
-`Owner`, whether the job is in that owner's thread. A frame of `Role.PROGRAM` runs code under test,
-and the frames outside `Role.STEP` are the checker's.
+Two jobs of a pool may or may not share a thread, so the search normally tries both cases. The
+exception is code that opens a connection per thread, as with a `threading.local`. There,
+`thread_locals.py` has already chosen the job's thread.
+
+`RUNNING.job` is the running job, or None in the event loop.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ def running_pool() -> object:
 
 
 def is_opened_per_thread(frame: FrameType | None) -> bool:
-    """Return whether one of the program's functions on the stack tells threads apart."""
+    """Return whether a caller in the program uses a thread's identity or a `threading.local`."""
     while frame is not None and (role := role_of(frame)) is not Role.STEP:
         is_ours = str(frame.f_globals.get("__name__")).startswith("roamcheck.")
         if role is Role.PROGRAM and not is_ours and tells_threads_apart(frame):

@@ -33,7 +33,7 @@ from .statements import Mirror, catch_up, image_of, literal, run
 
 PRAGMA = re.compile(r"pragma\s*(?:(\w+)\s*\.\s*)?(\w+)\s*(?:[=(]\s*([-+\w]+))?")
 COMMENTS_AND_QUOTES = re.compile(r"""(?s)--[^\n]*|/\*.*?\*/|['"`\[\]]""")
-# Pragmas whose argument is no connection setting: they only read, or change the file's content.
+# Pragmas that take an argument but change no setting. They read, or they change the file's content.
 NO_SETTING = re.compile(r"\w+_(x?info|list|check)|user_version|application_id")
 JOURNAL_MODES = ("delete", "truncate", "persist", "memory", "wal", "off")
 WHOLE_COMMITS = "no crash of {} comes within a commit, although SQLite keeps no journal file"
@@ -66,8 +66,8 @@ def answer_pragma(connection: Mirror, sql: str) -> str:
         refuse_sql("uses PRAGMA schema_version", "use user_version")
     if NO_SETTING.fullmatch(match[2]) or name in ("data_version", "page_size", "encoding"):
         catch_up(connection)  # their answers come from the file's content
-    # Programs only look for changes of `data_version`. So it is tracked from its first use: once it
-    # is in the settings, `catch_up` increments it.
+    # Programs only check whether `data_version` has changed, so counting can start at its first
+    # use. From then on, `catch_up` increments it.
     if name == "data_version":
         session.require_lock(READING)
         return query([name], [session.settings.setdefault(name, 1)])
@@ -136,9 +136,13 @@ def checkpoint(connection: Mirror, sql: str, mode: str | None) -> tuple[int, int
 def checkpoint_log(connection: Mirror, log: Log, mode: str | None) -> tuple[int, int, int]:
     """Copy the log into the main file if readers allow it. Return (busy, log pages, copied pages).
 
-    The default mode never reports busy. "full" does if it could not finish or another connection is
-    writing. "restart" and "truncate" also do while another connection reads from the log. Our log
-    has no list of pages, so the database's pages are counted.
+    The `mode` decides when the result is busy:
+
+    * By default, never.
+    * With "full", if the copy is incomplete or another connection is writing.
+    * With "restart" or "truncate", also while another connection reads from the log.
+
+    Our log has no list of pages, so the database's pages are counted.
     """
     session = connection._session
     if session.is_read_only():

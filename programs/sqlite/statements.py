@@ -1,21 +1,18 @@
 """Run a checked program's SQL on a database in memory, with the locks and commits of a real file.
 
-`prepare` reloads the simulated file if it has changed, and asks SQLite which locks a statement
-needs. `perform` takes them, runs the statement, and stores what it commits. The checker's own
-statements use `run`. Outside a program's step, as while a property is evaluated, `is_running()` is
-False, and no file or lock changes.
+`prepare` reloads the simulated file if it has changed, and asks SQLite which lock a statement
+needs. `perform` takes that lock, runs the statement, and stores what it commits. The checker's own
+statements use `run`. Files and locks change only during a program's step, and not while a property
+is evaluated.
 
 An *image* is the bytes of a database, and a *rival* is another connection to the same file. A
 connection's `session` has:
 
-* `lock`, the lock of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. `held_lock()` also
-  counts `unfinished()` statements, which have rows left. `kept_lock` outlasts the transaction, if
-  `locking_mode` is exclusive.
-* `require_lock`, which raises SQLite's error if a rival is in the way. A rival's read lock blocks a
-  commit, unless there is a write-ahead `log`.
+* `lock`, the lock of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. A statement with
+  rows left to fetch is *unfinished*, and holds a lock too.
 * `loaded`, the committed image that the connection last saw.
-* `transaction`, the uncommitted statements, and `results`, the values of SQL functions such as
-  `random()`. The checker compares states by these, since SQLite hides uncommitted data.
+* `transaction`, the uncommitted statements. The checker compares states by these, since SQLite
+  hides uncommitted data.
 * `savepoints`, the open savepoints, with None for BEGIN.
 
 `raise_error` gives the program an SQLite error, whereas `refuse_sql` ends the check.
@@ -157,7 +154,8 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
             session.has_temporaries |= database == TEMP and level > 0 and plan.word == "CREATE"
         elif opcode == "Vacuum" and database == MAIN and not connection.in_transaction:
             plan.writes = True
-            plan.lock = UNLOCKED if session.unfinished() else EXCLUSIVE  # else SQLite rejects it
+            # SQLite rejects VACUUM while a statement is unfinished, so it then needs no lock.
+            plan.lock = UNLOCKED if session.unfinished() else EXCLUSIVE
         elif opcode == "Savepoint":
             plan.savepoint = name.lower()
     # A read-only connection gets no write lock even from BEGIN IMMEDIATE. And under `query_only`,
@@ -197,8 +195,8 @@ def perform(connection: Mirror, plan: Plan, parameters: object, action: Callable
         raise ModelError("a property cannot change the database of a program")
     lock = acquire(connection, plan)
     was_in_transaction = connection.in_transaction
-    # The connection refuses a statement without this flag, since it would bypass the simulated
-    # file.
+    # Mark the statement as allowed. The connection refuses unmarked statements, which would bypass
+    # the simulated file.
     was_performing, session.is_performing = session.is_performing, True
     session.results = []
     is_done = False
@@ -242,7 +240,10 @@ def acquire(connection: Mirror, plan: Plan) -> int:
 
 
 def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) -> None:
-    """Record a statement that has run, so that states can be compared without uncommitted data."""
+    """Add a statement that has run to the connection's history.
+
+    The checker compares states by this history, since SQLite hides uncommitted data.
+    """
     session = connection._session
     for progress in session.unfinished():
         if session.lock and progress.uses_tables:  # SQLite unlocks only after the last statement
@@ -270,7 +271,7 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
         session.savepoints.append(plan.savepoint)
     elif plan.word == "RELEASE":
         del session.savepoints[plan.depth(session.savepoints) :]
-    elif plan.savepoint is not None:  # ROLLBACK TO keeps it
+    elif plan.savepoint is not None:  # ROLLBACK TO keeps the named savepoint
         del session.savepoints[plan.depth(session.savepoints) + 1 :]
 
 
@@ -305,7 +306,7 @@ def release(connection: Mirror, must_commit: bool) -> None:
         session.loaded = NOT_STORED  # equals no image, so the next statement reloads the file
         if must_commit:
             raise_error("BUSY")
-    elif must_commit:  # a load is impossible while its own queries are unfinished
+    elif must_commit:  # unfinished queries prevent the reload that would undo the write
         refuse_sql("fails to commit amid unfinished statements", "fetch all their rows first")
 
 
@@ -327,7 +328,7 @@ def set_lock(connection: Mirror, lock: int) -> None:
 
 
 def catch_up(connection: Mirror) -> None:
-    """Load the latest commit, unless the connection's lock keeps the database as it was."""
+    """Load the latest commit into memory. A connection that holds a lock keeps its old data."""
     session = connection._session
     if session.is_running():
         if session.rival_lock() != EXCLUSIVE:
@@ -369,7 +370,7 @@ def image_of(connection: Mirror, name: str = "main") -> bytes:
 
 
 def data_of(connection: Mirror) -> object:
-    """Return a value for comparing states that determines all data this connection now sees."""
+    """Return a value that stands for the data that this connection sees, for comparing states."""
     session = connection._session
     temporaries = session.has_temporaries and image_of(connection, "temp")
     return session.loaded, tuple(session.transaction), temporaries

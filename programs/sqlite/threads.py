@@ -1,15 +1,12 @@
 """Let checked programs use aiosqlite, by replacing its threads with simulated jobs.
 
 aiosqlite gives each connection a thread that serves a queue of calls, but a checked program cannot
-have threads. So each call becomes a *job* in a pool with one worker. A job is a future that waits
-in `loop.jobs`, and the search may `run` it as a step whenever it `is_ready`.
+have threads. So each call becomes a *job* in a simulated pool with one worker. The search chooses
+when to run each job, as a step.
 
-A real statement that meets another connection's lock blocks its thread. Failing at once would be a
-false alarm in every service that opens a connection per request. So the job stays in the queue, and
-is tried again after each call of another connection.
-
-The inherited `run` makes the call, and passes `finish` a `settle`, which is `partial(set_result,
-value)` or `partial(set_exception, error)`.
+A real statement waits if it meets another connection's lock. Failing at once would be a false alarm
+in every service that opens a connection per request. So the job stays in the queue, and is tried
+again after each call of another connection.
 """
 
 from __future__ import annotations
@@ -95,7 +92,10 @@ class Statement(Job):
 
     @override
     def finish(self, settle: Any) -> None:
-        """Wait if the call met a lock. Otherwise reply, and let all blocked calls try again."""
+        """Handle a call's outcome: wait if it met a lock, or else reply and wake the blocked calls.
+
+        `settle` is `partial(set_result, value)` or `partial(set_exception, error)`.
+        """
         outcome = getattr(settle, "args", [None])[0]
         is_locked = getattr(outcome, "sqlite_errorname", None) == "SQLITE_BUSY"
         if is_locked and self.may_wait and not self.is_batch() and self.patience():

@@ -2,11 +2,11 @@
 
 asyncio does not record that, and `sys.settrace` cannot see `Task.cancel`, which is written in C. So
 this module tracks the current *agent*: the timer that has fired, or the user's line that is
-running. Whenever the agent changes, the old agent is blamed for the tasks that were cancelled
-meanwhile.
+running. When the agent changes, any newly cancelled tasks are blamed on the old agent.
 
-A callback inherits the agent that scheduled it. A cancelled task that cancels others passes its
-agent on. So if a timeout surrounds a `TaskGroup`, the group's children blame that timeout.
+Blame is passed on through callbacks and cancelled tasks. For example, a timeout cancels a
+`TaskGroup`, which cancels its children. The trace then says that the timeout cancelled the
+children.
 """
 
 from __future__ import annotations

@@ -1,12 +1,14 @@
 """Find the source lines behind a program's changes, sends and disk writes, for display in a trace.
 
-One *call* (a step of the program) is watched with `sys.settrace`. A library often sends from its
-own task or callback, with no user code on the stack. So each callback inherits a *cause*, the
-user's line that scheduled it, until it runs user code itself. An executor job was submitted in an
-earlier, unwatched call. So its cause is the line that its result wakes.
+One step of the program (a *call*) is watched with `sys.settrace`. Hooks in the simulated runtime
+would slow searches down.
 
-Hooks in the simulated runtime would slow searches down. Instead, the trace function recognizes the
-few functions that matter by their code objects.
+Two cases have no user code on the stack:
+
+* A library sends from its own task or callback. The cause is then the user's line that scheduled
+  the callback.
+* An executor job runs. It was submitted in an earlier step, which was not watched. So the cause is
+  the line that waits for the job's result.
 """
 
 from __future__ import annotations
@@ -77,7 +79,7 @@ class Causes:
     effects: list[Effect] = field(default_factory=list)
     lines: set[SourceLine] = field(default_factory=set)  # the user's lines that have run
     errors: list[Raised] = field(default_factory=list)
-    caught: list[Raised] = field(default_factory=list)  # those that have ended no task
+    caught: list[Raised] = field(default_factory=list)  # errors that did not end a task
 
     def of_send(self, receiver: str, data: bytes) -> list[SourceLine]:
         """Return the lines that sent `data` to `receiver`, in one write or in several."""
@@ -142,7 +144,7 @@ class ProgramWatch(LineWatch):
     def follow(self, frame: FrameType, event: str, argument: Any) -> Any:
         if event == "call":
             self.add_module(frame.f_globals)
-        else:  # a task resumes from the outside in, so only now is its innermost line known
+        else:  # outer frames resume first, so only now do we know the line that awaited the job
             for effect in self.of_job:
                 effect.line = self.running
             self.of_job.clear()

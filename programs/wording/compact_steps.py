@@ -1,13 +1,14 @@
-"""Shorten the printed steps of a counterexample that `--deviations` has found.
+"""Shorten the printed steps of a counterexample that `--deviations` (delays and faults) has found.
 
 A service takes dozens of steps before it fails, and any of them may be a part of the race. So each
 step stays, but loses the lines that are redundant or concern only a library:
 
-* A message is shown where it arrives. Its sending is shown only if it is the first from its line of
-  code, if it never arrives, or if it may get stale in flight. It may if a *deviation* (a delay or
-  fault) happens meanwhile, time passes, or the user's data changes.
+* A message is normally shown only where it arrives. Its sending is shown too if it never arrives,
+  or is the first from its line of code.
+* The sending is also shown if the message may get stale. That means a delay, a fault, passing time
+  or a change of the user's data while it is in flight.
 * A task is mentioned only when it reaches another line of the user's code.
-* A connection is not named while it is the only one between its nodes.
+* A connection is named only if its nodes have several.
 * Consecutive executor jobs of one program share a headline.
 """
 

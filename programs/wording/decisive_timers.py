@@ -1,12 +1,12 @@
 """Pick the timers to name when a trace explains why a delay has caused a failure.
 
-The sentence is like "the reply is delayed by 5 s, so the client's timeout fires first". The search
-*aims* each delay at some timer. That is, it picks the length so that the delayed input, or a timer
-that this input starts, comes just after that timer. It reports the shortest delay that fails. So
-the sentence names the timer aimed at, with two exceptions:
+An example is "the reply is delayed by 5 s, so the client's timeout fires first". The search *aims*
+each delay at a timer: it makes the delay just long enough for that timer to fire first. It reports
+the shortest delay that fails. So the sentence names that timer, with two exceptions:
 
-* If that timer is the pause before a retry, the timeout that led to the retry is named too.
-* If it is irrelevant, such as a poll, a timeout that expires later because of the delay is named.
+* The timer is the pause before a retry. Then the timeout that led to the retry is named too.
+* The timer is irrelevant, such as a poll. Then a timeout that expires after the delay is named
+  instead.
 
 If no timer qualifies, the length itself matters, as for a token that expires.
 """
@@ -33,8 +33,8 @@ class Firing(NamedTuple):
     time: float
     node: str
     timer: Timer
-    is_round: bool  # whether it is a round of a loop, which sets this timer again
-    is_routine: bool  # a round that runs the same lines as an earlier one
+    is_round: bool  # whether a loop sets this timer again, as a poll does
+    is_routine: bool  # whether that loop runs the same lines as at an earlier firing
 
 
 def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
@@ -45,7 +45,8 @@ def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
             before = {wait.place for wait in lives_around(step)[0][node].scene.waits}
             has_moved = before != {wait.place for wait in scene.waits}
             is_failure = step.number == trace.length and not trace.is_hang
-            # If several timers fire, one that is set again probably did not cause the progress.
+            # Whether a lone timer has made a task move on or fail. Among several timers, one that
+            # is set again is probably not the cause.
             is_news = (has_moved or is_failure) and len(scene.fired) == 1
             for timer in scene.fired:
                 is_round = not is_news and any(new.place == timer.place for new in scene.started)
@@ -55,9 +56,9 @@ def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
 
 
 def aims(steps: Sequence[TraceStep], end: float) -> Iterator[float]:
-    """Yield the times at which the timer that a delay was aimed at may be due.
+    """Yield the possible deadlines of the timer that a delay was aimed at.
 
-    The delay ends at `end`. `live/planned/lengths.py` chooses such delays.
+    The delay ends at the time `end`. `live/planned/lengths.py` chooses its length.
     """
     yield end
     for step in steps:

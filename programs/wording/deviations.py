@@ -103,9 +103,10 @@ def is_arrival(step: TraceStep, postponed: Postponed, end: float) -> bool:
 
 
 def overlap(trace: Trace, deviation: Deviation, steps: Sequence[TraceStep]) -> DeviationText | None:
-    """Describe an input Y that arrives during input X, as "Y while a is still busy with X".
+    """Describe an input Y that arrives while a program is still handling an input X.
 
-    Returns None if no program pauses in the deviation's step.
+    The text is "Y while a is still busy with X". Return None if no program pauses in the
+    deviation's step.
     """
     pause = steps[0] if deviation.step and steps else None
     paused = paused_programs(trace.model, trace.vectors[0] if pause is None else pause.after)

@@ -29,7 +29,7 @@ MAX_SUMMARY = 100  # characters; a message may quote a whole response
 
 
 def error_lines(node: str, errors: Sequence[Raised]) -> Iterator[SlotChange]:
-    """Yield a line for each of the first errors, since later ones often just wrap those."""
+    """Yield a line for each error, up to MAX_ERRORS. Later errors often just wrap earlier ones."""
     distinct = [*{error.site: error for error in errors}.values()]
     for error in distinct[:MAX_ERRORS]:
         summary = error.summary

@@ -128,10 +128,10 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
 
 
 def has_orderly_inputs(step: TraceStep) -> bool:
-    """Return whether a step is a part of a handshake or a close, whatever else it leads to.
+    """Return whether a step's input belongs to a handshake or a normal close.
 
-    It must serve a request, deliver a segment, or tell a node that a connection has ended
-    ("notice").
+    The input is a request to the network, a delivered segment, or a "notice" that a connection has
+    ended. The step's effects are ignored.
     """
     if served_request(step) is None and step.action not in (*DELIVERIES, "notice"):
         return False
@@ -180,7 +180,7 @@ def kept_steps(trace: Trace) -> set[int]:
 
 
 def final_steps(trace: Trace) -> range:
-    """Return the number of the last step, or those of the cycle."""
+    """Return the step numbers of the trace's final cycle, or else the last step's number."""
     end = trace.length - 1 if trace.loop_start is None else trace.loop_start
     return range(end + 1, trace.length + 1)
 

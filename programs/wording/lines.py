@@ -19,7 +19,8 @@ from roamcheck.programs.segments import Segment
 from .causes import Causes
 from .steps import lives_around
 
-# A cache by the step's error. A report asks several times, and each miss reruns the program.
+# Caches the `Causes` of a failing step, keyed by its error. A report asks several times, and each
+# miss reruns the program.
 FAILURE_CAUSES: WeakKeyDictionary[Exception, Causes] = WeakKeyDictionary()
 
 

@@ -53,7 +53,7 @@ def natural_folds(trace: Trace) -> list[Fold]:
 
 
 def idle_rounds(trace: Trace) -> Iterator[Fold]:
-    """Yield a fold for each run of whole rounds that repeat the visible round before them."""
+    """Yield a fold wherever a sequence of steps repeats. Its first occurrence stays visible."""
     steps = trace.merged_steps
     kept = kept_steps(trace)
     codes: dict[Hashable, int] = {}  # so that rounds are cheap to compare
@@ -79,7 +79,7 @@ def is_job(step: TraceStep) -> bool:
 
 
 def repetitions(keys: Sequence[int], start: int, length: int) -> int:
-    """Return how many times the `length` keys before `start` are repeated from `start` on."""
+    """Return how often the block `keys[start - length : start]` repeats right after itself."""
     end = start
     while end < len(keys) and keys[end] == keys[end - length]:
         end += 1

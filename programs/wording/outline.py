@@ -35,7 +35,7 @@ from roamcheck.programs.runtime.settings import RULES
 from roamcheck.programs.runtime.time.stand_ins import Elapsed, Instant
 from roamcheck.programs.runtime.waits import peer_of
 
-MAX_VISITS = 5_000  # objects behind one value; a larger one is summarized too
+MAX_VISITS = 5_000  # a value that refers to more objects than this is summarized
 RANDOM_WORDS = 625  # in the state of a `random.Random`, which would tell the reader nothing
 LOOP_MODULES = ("asyncio.", "_asyncio.", "roamcheck.programs.")
 HAS_PEER = (asyncio.StreamReader, asyncio.StreamWriter, asyncio.BaseTransport, asyncio.BaseProtocol)
@@ -46,11 +46,10 @@ class Outline:
 
 
 def outline(program: Any) -> Outline:
-    """Return what a trace shows of a program: its public attributes, and the user's globals.
+    """Return what a trace shows of a program: its public attributes, and the globals it has
+    changed.
 
-    Only globals that this program has changed are shown. Function caches (labels that end in "()")
-    and settings such as `overlaps` (RULES) are left out. A module name in angle brackets is the
-    model's own file.
+    Function caches are left out. So are the checker's settings in RULES, such as `overlaps`.
     """
     copier = Copier(program)
     result = Outline()
@@ -101,7 +100,10 @@ class Copier:
         self.inherited_names: Callable[[type], set[str]] = cache(inherited_names)
 
     def public_attributes(self, value: object) -> dict[str, Any]:
-        """Return copies of the attributes that the user knows, and of a mapping's items."""
+        """Copy an object's public attributes, except those inherited from a library.
+
+        If the object extends a library's mapping, the dict with its items is copied too.
+        """
         named = attributes(value)
         inherited = self.inherited_names(type(value))
         shown = [name for name in named if not name.startswith("_") and name not in inherited]
@@ -200,11 +202,10 @@ def is_machinery(kind: type) -> bool:
 
 
 def inherited_names(kind: type) -> set[str]:
-    """Return the names that a user's class inherits from a library class, but never mentions
-    itself.
+    """Return the inherited library names that a user's class never mentions.
 
-    Traces hide these attributes. A subclass of a library's server thus shows its own data, without
-    the server's settings.
+    Traces hide these attributes. For example, a subclass of a library's server shows its own data,
+    but not the server's settings.
     """
     if module_origin(kind.__module__) is not Origin.USER:
         return set()
@@ -236,12 +237,10 @@ def empty_instance(kind: type) -> object | None:
 def summary(value: Any) -> Verbatim:
     """Return the words that replace an object, such as "<Lock locked>".
 
-    Its `repr` could show addresses, or run the program's code. An `Instant` is what the virtual
-    clock returns. An `Elapsed` is the time since an old reading, of which the state keeps only a
-    bound, such as "more than 5".
+    The object's `repr` is avoided, since it could show addresses or run the program's code.
     """
     if is_a(value, Instant):
-        return Verbatim("<clock reading>")  # its value depends on the way to a state
+        return Verbatim("<clock reading>")  # the time varies with the path to this state
     if is_a(value, Elapsed):
         return Verbatim(f"<{value.compared()[0]}>")
     if is_a(value, FunctionType | MethodType):

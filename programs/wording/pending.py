@@ -57,7 +57,9 @@ def job_name(node: str, function: str) -> str:
 
 
 def pending_before(step: TraceStep) -> Iterator[Pending]:
-    """Yield the first message of each queue, and all requests and jobs, each in their order."""
+    """Yield what is pending before a step: each queue's first message, all requests and all
+    jobs.
+    """
     for (sender, receiver, _), queue in LinkSlots.of(step.model).queues(step.before).items():
         if queue:
             name = message_name(step, sender, receiver, queue[0])

@@ -287,7 +287,7 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def runtime_changes(self, step: TraceStep) -> list[SlotChange]:
-        """Return a step's changes to the programs' tasks, timers and files, then the usual ones."""
+        """Return a step's lines on tasks, timers and files, followed by the base class's lines."""
         if not any(map(holds_program, step.before)):
             return super().runtime_changes(step)
         with self.rerunning():
@@ -318,9 +318,9 @@ class ProgramPresenter(NodePresenter):
 
     @contextmanager
     def rerunning_trace(self) -> Iterator[None]:
-        """Enter `rerunning` with garbage collection disabled.
+        """Prepare to rerun programs: hide their output, and disable garbage collection.
 
-        After a collection, a rerun could not continue, and would have to replay all earlier inputs.
+        A collection would force each rerun to start again from the program's first input.
         """
         with self.rerunning(), gc_disabled(may_collect=False):
             yield
@@ -417,7 +417,7 @@ class ProgramPresenter(NodePresenter):
     def is_late(self, step: TraceStep) -> bool:
         """Return whether to remark that a message arrives after its connection has ended.
 
-        For a program that is normal: it reads all that its peer wrote before closing.
+        A program's socket data gets no remark, since reading after the peer's close is normal.
         """
         return super().is_late(step) and not isinstance(step.consumed, Segment)
 
@@ -485,8 +485,8 @@ class ProgramPresenter(NodePresenter):
 def dialled_ends(step: TraceStep) -> list[End]:
     """Return both ends of the connection that a program's dial opens in this step, or else `[]`.
 
-    An end is (node, peer, the node's number for the connection), and the dialler's comes first. No
-    event has the dialler's number, so it is read from `peer_number` of the other end.
+    An end is (node, peer, the node's number for the connection). The dialling end comes first. Its
+    number is in no event, so it is read from the other end.
     """
     request = served_request(step)
     if not isinstance(request, Post) or request.segment.kind != "connect":
@@ -550,7 +550,8 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
     They are the requests in its queue `new` that were not in `old`.
     """
     was, now = ([dial for request in queue for dial in sends_of(request)] for queue in (old, new))
-    # The served request has left the queue, so an equal one in `new` has just been made.
+    # The request that this step carried out has left the queue. So an equal request in `new` is a
+    # new one.
     if (served := served_request(step)) in was:
         was.remove(served)
 

@@ -4,11 +4,8 @@ Stored states omit such details as the line that set a timer. So a `Life` lists 
 that the program has handled, and gives them again to a real instance. The result is a `Scene`:
 where each task waits, and which timers have fired.
 
-Each `LocalState` of a program remembers the call by which the search first reached it, its
-*derivation*. The trace may have come another way, so a `Life` prefers the trace's own calls.
-
-A `MergedSnapshot` is the program's part of a network state. Its `variants` are local states that
-differ only in the order of dicts.
+A `Life` uses the trace's own calls where it can. Otherwise it uses the calls by which the search
+first reached the state. Each state remembers the last of those calls, as its `derivation`.
 """
 
 from __future__ import annotations
@@ -90,8 +87,8 @@ class Life:
     def continued_to(self, node: MergedSnapshot) -> Life:
         """Return a life that ends in the state `node`.
 
-        Prefer this life, extended by one passing of time if needed, since that avoids rerunning all
-        inputs. Otherwise return the life by which the search first reached `node`.
+        Reuse this life if nothing has happened since, or only time has passed. That avoids
+        rerunning all inputs. Otherwise use the calls by which the search first reached `node`.
         """
         if self.leads_to(node):
             return self
@@ -117,8 +114,9 @@ class Life:
         return Life.of(end)
 
     def failing(self, call: HandlerCall) -> Life:
-        """Return this life extended by a call that raises. In its `scene`, trust only the
-        timers.
+        """Return this life extended by a call that raises.
+
+        Only the timers in the new life's `scene` are reliable.
         """
         return Life(self.state, [*self.history, Derivation(self.state, call, ())])
 

@@ -28,7 +28,7 @@ def silence_notes(trace: Trace) -> Iterator[str]:
     end = trace.vectors[-1]
     last = trace.steps[-1] if trace.steps else None
     for name, node in programs_in(trace.model, end).items():
-        # The bounds that have held a clock back anywhere in the search.
+        # The limits, such as `clock_limit`, that have stopped a clock anywhere in the search.
         cuts = node.variants[0].definition.precision.cuts
         if not any(f"{setting} of {name}" in cuts for setting in FIXES):
             continue  # to run the program again takes time

@@ -69,8 +69,8 @@ def long_timer(trace: Trace) -> Advice | None:
     bound = "bound all delays, as with Network(latency=0.25)"
     if race.seconds > LONG_DELAYS[0]:
         return Advice(f"{fact} To look past this, check with --deviations 1, or {bound}", 1)
-    # `--deviations 1` would not exclude so short a delay. Give advice only if the timeout's own
-    # step raises: any later failure is a real bug.
+    # The delay is too short for `--deviations 1` to exclude it. Give advice only if the program
+    # raises right at the timeout. A later failure is a real bug.
     if race.step.error is not None:
         return Advice(f"{fact} To look past this, handle the timeout, or {bound}")
     return None
@@ -79,9 +79,9 @@ def long_timer(trace: Trace) -> Advice | None:
 def races(trace: Trace) -> Iterator[Race]:
     """Yield a `Race` for each timer that fires while its node or a peer has something pending.
 
-    Each program may have its own clock. An item begins to wait at the time of the clock that is
-    furthest ahead. So if a reply is sent after 30 s of work, and a 30 s timeout then fires, the
-    reply has waited 0 s.
+    Each program may have its own clock, so a wait is counted from the clock that is furthest ahead.
+    Say a server replies after 30 s of work, and the client's 30 s timeout then fires. The reply has
+    waited 0 s, not 30 s.
     """
     timeouts = {s.number for s in trace.steps if s.action == "timeout" and is_loop_timeout(s)}
     links = LinkSlots.of(trace.model)

@@ -1,16 +1,18 @@
 """Describe what a step does to an asyncio program's tasks, timers and files, for a printed trace.
 
-A stored state does not say what a program is doing. So the program's *life*, the list of its inputs
-along the trace, is run again. That gives a *scene*: where each task waits after the last input,
-which timers have `fired`, how many `seconds` have passed, and the pending jobs and written files.
+A stored state does not say what a program is doing. So its inputs along the trace (its *life*) are
+run again. The result is a *scene*: where each task waits, which timers have fired, and which files
+were written.
 
-The model knows only two kinds of input, messages and timers. So all that a program does by itself
-is a "timeout" step. `step.consumed` names the model's timer, which tells three cases apart: an
-executor job runs, a paused event loop resumes, or the clock advances. A loop pauses to let another
-input arrive while it is busy (an *overlap*), or because it never becomes idle.
+The model knows only two kinds of input, messages and timers. So whatever a program does by itself
+is a "timeout" step. There are three cases:
 
-A trace's `vectors` are its states, from the initial one on. A `SlotChange` is one line below a
-step's headline.
+* The clock advances.
+* An executor job runs.
+* A paused event loop resumes. A busy loop pauses to let another input arrive (an *overlap*), or
+  because it never runs out of work.
+
+A `SlotChange` is one printed line below a step's headline.
 """
 
 from __future__ import annotations
@@ -135,7 +137,8 @@ def timeout_scene(step: TraceStep) -> Scene | None:
     before, after = lives_around(step)
     if step.error is None:
         return after[name].scene
-    # A step that raises extends no life. Run its call anyway, to see which timers fired.
+    # A call that raises is not recorded in the program's life. Rerun it here, to see which timers
+    # fired.
     return before[name].failing(HandlerCall(name, "timeout", (step.consumed,))).scene
 
 
@@ -280,9 +283,8 @@ def task_changes(step: TraceStep) -> Iterator[SlotChange]:
 def cut_starts(trace: Trace) -> Iterator[str]:
     """Yield lines on each program that crashed while starting: its files, and the crash.
 
-    Programs start before the trace's step 1, so no step would show this. The interrupted call is
-    run again, without the checks for impure code, to learn the `moment` of the crash from its last
-    send.
+    Programs start before the trace's step 1, so no step would show this. The start is run again to
+    find the moment of the crash.
     """
     for name, node in programs_in(trace.model, trace.vectors[0]).items():
         life = Life.of(node)

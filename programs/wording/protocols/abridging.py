@@ -35,9 +35,10 @@ def abridged(text: str, peers: Sequence[str]) -> str:
 
 
 def with_differences(text: str, peers: Sequence[str]) -> str | None:
-    """Return the ends of `text` and its differences, or None if no peer is similar.
+    """Shorten `text` to its two ends and the places where it differs from similar `peers`.
 
-    `peers` are sorted, so those that begin most like `text` are its neighbours.
+    Return None if no peer is similar. `peers` must be sorted, since only the neighbours of `text`
+    are compared.
     """
     index = bisect_left(peers, text)
     neighbours = [peer for peer in peers[max(0, index - 2) : index + 3] if peer != text]

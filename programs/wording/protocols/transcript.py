@@ -120,7 +120,10 @@ class Transcript:
         return [pair for direction in self.directions for pair in direction.places()]
 
     def find(self, data: bytes, number: int) -> Iterator[tuple[TrackedMessage, Place]]:
-        """Yield each `Place` where `data` is in flight in step `number`, after its first write."""
+        """Yield (write, place) wherever `data` is in flight during step `number`.
+
+        `data` may span several writes. `write` is then the first of them.
+        """
         for write, (direction, start, _) in self.places:
             if data and write.sent_at <= number <= (write.ended_at or number):
                 stream = direction.stream
@@ -132,8 +135,9 @@ class Transcript:
 
     @cached_property
     def values(self) -> dict[tuple[str, ...], list[str]]:
-        """The distinct texts of the units, sorted, by unit kind and part (subject, content or
-        field).
+        """The sorted, distinct texts of each part of each kind of unit.
+
+        A key is like ("POST", "subject") or ("POST", "field", name).
         """
         values: dict[tuple[str, ...], set[str]] = defaultdict(set)
         for unit in (unit for direction in self.directions for unit in direction.units):
@@ -256,8 +260,7 @@ class Transcript:
 def discarding_connections(step: TraceStep) -> Iterator[int | None]:
     """Yield the connection's name for each send that a step discards, or None if it has none.
 
-    A send that names its connection ends with a "directed" event, which has the sender's number for
-    that connection.
+    The connection is read from the "directed" event that follows the send.
     """
     events = [each for each in step.events if each[1] in (DISCARDED, "directed")]
     for (node, event, _), following in zip(events, [*events[1:], None], strict=False):

@@ -28,12 +28,12 @@ LIST_IT = CodedWarning(
 
 
 class MixedScope(holes.Scope):
-    """Selects the warnings for a model that also has ordinary nodes, and so needs every kind."""
+    """Selects the warnings for a model with both asyncio programs and ordinary nodes."""
 
     def __init__(self, watch: SetWatch | None = None, unwatched: Container[int] = ()) -> None:
-        """Store the `watch` that records the iterations over sets in programs' steps.
+        """Store `watch`, which records each iteration over a set while a program runs a step.
 
-        `unwatched` has the addresses of the code that may also run outside those steps.
+        `unwatched` has the `id` of each code object that may also run where `watch` cannot see it.
         """
         self.watch = watch
         self.unwatched = unwatched
@@ -80,9 +80,9 @@ class ProgramScope(MixedScope):
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:
         """Return the user's functions, and the places where a library computes `hash(...) % n`.
 
-        The caller analyses only those functions in full. It warns of the places, since hashes vary
-        by process. A library's sets need no warning: the verdict already says that only one order
-        is tried.
+        The caller analyses the user's functions in full. Each of the places gets a warning, since
+        hashes vary by process. A library's sets need no warning: the verdict already says that only
+        one order is tried.
         """
         libraries = [f for f in functions if origin_of(f.namespace) is not Origin.USER]
         places = [location(f.code, line) for f in libraries for line in sharding_uses(f)]

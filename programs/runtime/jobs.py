@@ -1,19 +1,16 @@
 """Run the calls that an asyncio program submits to a thread pool, without real threads.
 
-The search can neither copy nor schedule a real thread. So each call, a *job*, waits in a list, and
-runs in one piece at any later step. Only `ThreadPoolExecutor` is replaced, not asyncio's code on
-top of it.
+The search can neither copy nor schedule a real thread. So we replace `ThreadPoolExecutor`. Each
+submitted call, a *job*, waits in a list, and runs in one piece at any later step.
 
 A job cannot be suspended. A sleep returns at once, and delays the job's result instead. A *dial* (a
-blocking `connect`) aborts the job, which runs again from its start when the peer has answered.
+blocking `connect`) aborts the job. When the peer has answered, the job runs again from its start.
 
-The work before the dial must not take effect twice. So unless repeating it changes nothing, the
-aborted run is undone, except for its dials. Undoing needs a *savepoint*, a costly record of the
-program before the run. Savepoints are made only once a job of that node has needed undoing, which
-restarts the search.
+The work before the dial must not take effect twice. If repeating it would change anything, the
+program is rolled back to a *savepoint*, and only the dials are kept. Savepoints are costly, so a
+node starts without them. The first time that it needs one, the search restarts with savepoints.
 
-`RUNNING.job` is set while a job's function runs, and lets it sleep and connect. The function runs
-in an empty `Context`, as in a new thread.
+A job runs in an empty `Context`, as in a new thread. Meanwhile `RUNNING.job` is set.
 """
 
 from __future__ import annotations
@@ -48,8 +45,9 @@ from .time.clock import Clock
 if TYPE_CHECKING:
     from .undoing import ProgramSavepoint
 
-MAX_WORKERS = 32  # the executor's default on the largest machine, which allows the most orders
-MAX_WAITS = 1_000  # sleeps of one job, or iterations of the loop while it waits
+# The highest default of `ThreadPoolExecutor`. More workers allow more orders of jobs.
+MAX_WORKERS = 32
+MAX_WAITS = 1_000  # The most times that one job may sleep, or iterate the loop while it waits.
 ATOMIC = "each executor job of {} runs in one piece, with no thread switch"
 INSTANT = "executor jobs of {} take no time, except in time.sleep"
 REPEATED = "a job of {} that dials runs again from its start when the answer comes"
@@ -74,7 +72,7 @@ class JobLoop(Protocol):
 
 
 class JobOwner(Protocol):
-    _loop: JobLoop  # the loop of the program that each stub gets as its first argument
+    _loop: JobLoop  # the program's event loop
 
 
 class ShowsContents:
@@ -122,9 +120,7 @@ class Job(Future[Any]):
 
     @property
     def pool(self) -> object:
-        """The job's thread pool. All `Workers` stand for the default pool, so they give that
-        class.
-        """
+        """The job's executor, or the class `Workers` if the job is in the default pool."""
         return Workers if type(self.executor) is Workers else self.executor
 
     def initializer(self) -> Callable[[], object] | None:
@@ -183,7 +179,8 @@ class Job(Future[Any]):
             self.set_running_or_notify_cancel()
         if not self.is_lookup:
             self.assume(ATOMIC)
-            # With `latency` or `patient`, the clock waits for jobs, so no timeout overtakes one.
+            # With the setting `latency` or `patient`, no timeout can fire before a ready job has
+            # run. The verdict states this assumption.
             if self.loop.clock.is_timed or self.loop.clock.is_patient:
                 self.assume(INSTANT)
         self.is_held = True  # so that it is not started a second time
@@ -219,9 +216,9 @@ class Job(Future[Any]):
         clock = self.loop.clock
         if not timeout or clock.is_patient or clock.is_timed:  # the job waits for the answer
             return
-        # If all programs share one clock, use a timer, so that the dial times out only if delayed.
-        # Otherwise, and in traces of release 0.5, any timer may overtake a message, so let the dial
-        # time out at once.
+        # If all programs share one clock, a timer starts the dial's timeout. Otherwise, and in
+        # traces of release 0.5, any timer may fire before a message arrives. The dial may then time
+        # out at once.
         if clock.precision.runs_overdue_timers:
             self.timer = self.loop.call_later(timeout, self.time_out, context=Context())
         else:
@@ -240,10 +237,10 @@ class Job(Future[Any]):
             vars(self).pop(name, None)
 
     def savepoint(self) -> ProgramSavepoint | None:
-        """Return a savepoint of the program, or None if no job of this node has needed undoing.
+        """Return a savepoint for undoing this job's run, or None if none is needed so far.
 
-        A search that cannot restart (`limits` is None) always needs the savepoint. A name lookup
-        never does.
+        A node needs savepoints once one of its jobs has had to be undone. If the search cannot
+        restart (`limits` is None), it needs them from the start. A name lookup never needs one.
         """
         precision = self.loop.clock.precision
         is_needed = precision.limit((self.loop.clock.name, "undone jobs"))
@@ -261,7 +258,7 @@ class Job(Future[Any]):
         """
         # The search may crash the program within the real run, but not within these trial runs.
         with nullcontext() if savepoint is None else watched_by(None):
-            # Aborting the run has closed any connections that it had, and only undoing restores
+            # If the aborted run had connections, they are closed now. Only undoing the run restores
             # them.
             if not run.has_connection and self.is_repeatable():
                 return
@@ -455,10 +452,11 @@ def job_name(call: Any) -> str:
 def set_job_timers(node: Node, effects: Effects, jobs: tuple[Job, ...]) -> None:
     """Set a node timer for each job that is ready to run, and cancel the other job timers.
 
-    The search runs a job by firing its timer, which is named after the job's position in `jobs`.
-    Positions only decrease, so the name eventually stays the same, and a fair execution fires that
-    timer. A running timer is not set again, which would restart it. `Node`'s methods are called
-    because a program's overrides raise an error.
+    The search runs a job by firing its timer. A fair execution must eventually fire a timer that
+    stays set, so a running timer is left alone. A timer is named after its job's position in
+    `jobs`. Positions only decrease, so the name eventually stays the same.
+
+    `Node`'s methods are called because a program's overrides raise an error.
     """
     wanted = [f"{JOB}{position}>" for position, job in enumerate(jobs) if job.is_ready()]
     for name in [*effects.timers]:
@@ -519,7 +517,7 @@ def shutdown(
 
 
 def result(node: JobOwner, future: Future[Any], timeout: float | None = None) -> Any:
-    """Replace `Future.result`. With no other thread, first run the job or loop that gives it."""
+    """Replace `Future.result`. No other thread can complete the future, so do that work here."""
     if not future.done() and timeout is None and isinstance(future, Job):
         block(node._loop, lambda job: job is future, "Future.result")
     elif not future.done() and RUNNING.job is not None:
@@ -528,10 +526,10 @@ def result(node: JobOwner, future: Future[Any], timeout: float | None = None) ->
 
 
 def block(loop: JobLoop, is_awaited: Callable[[Job], bool], call: str) -> None:
-    """Run ready jobs, in every order, until no job for which `is_awaited` is true remains.
+    """Simulate the blocking function named `call`: run jobs until the awaited ones are done.
 
-    This simulates the blocking function that `call` names. The call is refused if all remaining
-    jobs wait for a dial or a sleep, since those end only in a later step.
+    The search tries every order of the ready jobs. The call is refused if all remaining jobs wait
+    for a dial or a sleep, since those end only in a later step.
     """
     while any(map(is_awaited, loop.jobs)):
         if not (ready := [job for job in loop.jobs if job.is_ready() and job.dial is None]):

@@ -1,8 +1,8 @@
-"""Let the checker see each effect of a program that would survive a crash, such as a disk write.
+"""Tell the checker when a program does something that a crash cannot undo, such as a disk write.
 
-Simulated sockets and disks wrap each such effect in `lasting`, which tells the *watcher* of the
-running step. The watcher may crash the program just before or after the effect. Or it warns that no
-crash between a send and a later write was tried.
+Simulated sockets and disks wrap each such effect in `with lasting(...)`. That notifies a *watcher*,
+which may crash the program just before or after the effect. If such crashes are not being tried,
+the watcher can instead warn of a send that is followed by a write.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def lasting(effect: Effect) -> AbstractContextManager[None]:
 
 @contextmanager
 def watched_by(watcher: EffectWatcher | None) -> Iterator[None]:
-    """Report this thread's effects to `watcher` meanwhile, or with None to nobody."""
+    """Report this thread's effects to `watcher` during the block. None turns reporting off."""
     outer = WATCHER.set(watcher)
     try:
         yield

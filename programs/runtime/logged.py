@@ -100,7 +100,7 @@ def note_crash(program: Any, error: Exception, reporter: FrameType) -> None:
     elif FATAL_LOGS in (precision.limits or ()):
         vars(error)["is_logged"] = True
         loop.errors.append(error)
-    elif not precision.needed:  # a step that needs a new build of the model is run again
+    elif not precision.needed:  # skip a step that will be rerun in a more detailed model
         place = origin_line(error)
         is_library = origin_of(reporter.f_globals) is Origin.LIBRARY
         who = top_level(module_of(reporter)) if is_library else reporter.f_code.co_name
@@ -125,10 +125,9 @@ def leaves(error: BaseException) -> Iterator[Exception]:
 def is_librarys_own(error: BaseException) -> bool:
     """Return whether one library function has both raised and caught `error` and its cause.
 
-    That is normal control flow; aiomqtt, for example, detects a late reply that way. `TypeError`
-    and `AttributeError` give False, since the library may raise them by calling a user's handler
-    with the wrong parameters or result. So does an exception group, which holds other tasks'
-    errors.
+    That is normal control flow: aiomqtt detects a late reply that way. `TypeError` and
+    `AttributeError` never count, since they may mean that a user's handler has the wrong parameters
+    or result. Exception groups never count either, since they hold other tasks' errors.
     """
     if isinstance(error, TypeError | AttributeError | BaseExceptionGroup):
         return False

@@ -142,8 +142,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 watching_decisions(self.clock.precision) if is_new else nullcontext(),
                 Watchable() if is_new else nullcontext(),
             ):
-                # From an earlier step, the program may still hold a clock reading that only
-                # imitates a float. So watch at once for code that could notice, such as `type(t)`.
+                # The program may have kept a result of `time.time()` from an earlier step. That
+                # object only imitates a float, so watch for code that could notice, such as
+                # `type(t)`.
                 if self.clock.readings.is_exposed:
                     self.clock.readings.expose()
                 yield
@@ -186,9 +187,9 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     ) -> Any:
         """Schedule a callback after `delay`, faster than the inherited method would.
 
-        That method computes `time() + delay` on an object that tracks each use, which takes longer
-        than the rest of a step. For an ordinary delay, `reading_after` returns the sum directly,
-        with the deadline in nanoseconds.
+        The inherited method computes `time() + delay`. That is slow, because our `time()` returns
+        an object that tracks each use. For an ordinary delay, `reading_after` gives the sum
+        directly.
         """
         if (later := self.clock.readings.reading_after(delay)) is None:
             return super().call_later(delay, callback, *args, context=context)
@@ -275,8 +276,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
         if self.disk:
             self.disk.close_streams()  # flushes the open files
         self.clock.forget_timers()
-        # Freeing the code that was still to run would enter its `finally` blocks, after the exit.
-        # So `earlier_lives` keeps it alive, outside the state.
+        # Freeing an unfinished task would run its `finally` blocks after the process has exited. So
+        # `earlier_lives` keeps all unfinished work alive, outside the state.
         tasks = self.unfinished_tasks()
         effects: Any = CURRENT.value
         COPIES.hold(effects.node).earlier_lives.append(({**tasks}, [*self._ready], self.jobs))
@@ -415,8 +416,8 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
     def look_up(self, lookup: Callable[[], object]) -> asyncio.Future[Any]:
         """Resolve a name in a later step, as asyncio does in a thread."""
         job = Workers().submit(lookup)  # queues it in `jobs`, as for the default executor
-        # A lookup has no side effects. So the verdict need not say that it ran uninterrupted, and
-        # the search need not try that it had already begun when it was cancelled.
+        # A name lookup has no side effects. So it does not matter whether it is interrupted, or
+        # whether it has begun when it is cancelled.
         job.is_lookup = True
         return asyncio.wrap_future(job, loop=self)
 

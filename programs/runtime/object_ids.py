@@ -31,8 +31,8 @@ ONE_NUMBERING = "only one numbering of objects by id() is tried in {}"
 
 def is_program_call(frame: FrameType) -> bool:
     """Return whether `id` is called by the user's code or a library's, not by Python's own."""
-    # A sealed package, whose state the checker ignores, gets real addresses: it keeps them in its
-    # globals, which all copies of a program share.
+    # A sealed package is one whose state the checker ignores. Its globals are shared by all copies
+    # of a program, so it gets real addresses.
     effects: Any = CURRENT.value
     if effects is not None and is_sealed(
         frame.f_globals.get("__name__"), effects.references.sealed

@@ -1,15 +1,13 @@
 """Decide where a program's event loop may pause in mid-work, so that another input can arrive.
 
-Normally a step gives a program one input, such as data or a timer, and runs its loop until idle. An
-input that reaches a paused, busy loop is an *overlap*. Each program has a budget of overlaps.
+Normally a step gives a program one input, such as data or a timer, and runs its loop until nothing
+is left to do. An input that arrives during a pause is an *overlap*. Each program has a budget of
+overlaps, and a pause costs one.
 
-Most steps may pause before any iteration. A program's first step may pause only at the earliest
-point at which an input could come, because each such pause multiplies the network's initial states.
-If the program resumes with no input, the overlap is refunded, and it may pause at any later point.
-`Loop.start_up` marks these pauses.
-
-The kernel's `resolver.addresses` has all programs, and `_fd_to_key` the sockets that the loop
-watches.
+Most steps may pause before any iteration. A program's first step is special, because each possible
+pause multiplies the network's initial states. It may pause only at the first moment at which an
+input could come. If no input then comes, the pause costs nothing, and the program may pause later
+instead.
 """
 
 from __future__ import annotations
@@ -44,11 +42,11 @@ class Pauses:
         self.is_moving_pause = self.earlier_pause == "first pause" and not has_input
         if self.is_moving_pause:
             self.budget += 1
-        self.may_pause = has_input  # with no input, the previous step has offered this pause
+        self.may_pause = has_input  # without new input, a pause here would repeat the last one
         self.serving: set[int] = set()  # the descriptors that the loop watched an iteration ago
 
     def choose(self) -> bool:
-        """Return whether to pause before the next iteration. The search tries both if it may."""
+        """Return whether to pause now. Where a pause is allowed, the search tries both answers."""
         if not self.is_at_pause_point():
             return False
         if not self.budget:
@@ -72,7 +70,7 @@ class Pauses:
         input could come, and only in the first `MAX_PAUSED_STARTS` programs.
         """
         if not self.may_pause:
-            self.may_pause = self.is_moving_pause  # a refunded pause comes after one iteration
+            self.may_pause = self.is_moving_pause  # allow the postponed pause after one iteration
             return False
         if not self.is_first_step:
             return True

@@ -1,12 +1,11 @@
 """Record how much detail, mainly about time, the model of an asyncio program must keep.
 
-If a state included the exact time, no state would ever repeat. So the first *build* of a model
-keeps little detail. A step that turns out to depend on more records a *need*. The checker then
-discards the build's results, and searches a new build with higher `limits`, which only ever grow.
+If a state included the exact time, no state would ever repeat. So the model is first built with
+little detail. A step that depends on more detail says so in `needed`. The checker then discards its
+results, and searches a new *build* of the model with higher `limits` on detail.
 
-Needs collect in the inherited attribute `needed`. The checker reads it after the step; raising an
-exception would not do, since the program could catch it. The record also collects the assumptions
-and warnings for the verdict.
+The checker reads `needed` after the step. An exception would not do, since the program could catch
+it. This module also collects the assumptions and warnings for the verdict.
 """
 
 from __future__ import annotations
@@ -37,9 +36,9 @@ class Surroundings(NamedTuple):
 
     programs: tuple[str, ...]  # the names of the nodes that have sockets, sorted
     is_tcp: bool
-    # For each node that crashes only between steps, the options that would crash it within one.
+    # For each node that crashes only between steps, the options to add for crashes in mid-step.
     missing_options: Mapping[str, str] = {}
-    # For each program, the others to which neither `links` nor a move ever links it.
+    # For each program, the programs that it never has a link to, even after nodes move.
     out_of_range: Mapping[str, tuple[str, ...]] = {}
 
 
@@ -63,30 +62,31 @@ class Precision(Caveats):
         self.tick: int | None = None  # the length of a timed model's tick, in microseconds
         self.has_common_clock = COMMON_TIME in (limits or ())
         self.runs_overdue_timers = OVERDUE_TIMERS in (limits or ())
-        # An audit sets this to choose whether a clock returns the plain number or our imitation of
-        # it.
+        # The checker's self-test (audit) sets this to choose what clocks return: plain numbers, or
+        # our imitations.
         self.number: Callable[[float, float], float] | None = None
         self.exposed: set[str] = set()  # the nodes whose own code has got an imitation of a float
         # No time passes between timers unless the user sets `tick`. `readings` and `comparisons`
         # serve to warn of code that could notice that. Each key begins with a node's name.
         self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words
         self.comparisons: dict[tuple[object, ...], set[bool]] = {}  # the outcomes at each place
-        # The user is advised to set `tick` if some date could really have been later
-        # (`first_date`), and some code branches on a date (`date_decision`); see
-        # `time/decisions.py`.
+        # The next two fields serve to warn of code that branches on a date which could really have
+        # been later. If both are set, the user is advised to set `tick`; see `time/decisions.py`.
         self.watches_dates = WATCHED_DATES in (limits or ())
         self.first_date = ""  # who has made an inexact date, and where
         self.date_decision = ""  # where code has branched on some date
-        self.reading_count = 0  # readings of a shared clock that could notice a delay
-        self.sealed_readings = 0  # readings by sealed packages that have made a clock drift
+        # Counts the reads of a shared clock by code that could notice a delay.
+        self.reading_count = 0
+        # Counts the clock reads by packages whose state is ignored, if the read advanced the clock.
+        self.sealed_readings = 0
         self.kinds_read: dict[str, set[bool]] = {}  # each node's clocks; True is the wall clock
         self.clock_readers: set[str] = set()  # the nodes whose own code has read the clock
         # The warnings of exceptions that were only logged, by class and line; see `logged.py`.
         self.logged: dict[tuple[str, str], CodedWarning] = {}
         self.endless: set[str] = set()  # the nodes whose states include an ever-growing time
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
-        # Whether each first attempt to connect was refused. If one never is, the verdict says that
-        # the server is assumed to start first.
+        # The answer to each first attempt to connect: accepted or refused. If no execution has a
+        # refusal, the verdict states the assumption that the server starts first.
         self.first_answers: set[Any] = set()
         # Both sets hold (sender, receiver, destination). `first_datagrams` were sent to a node that
         # had not been heard from. `early_datagrams` were the first to arrive from their sender, and
@@ -144,5 +144,5 @@ class Precision(Caveats):
 
 
 def precision_of(owner: Effects | NodeDefinition) -> Precision:
-    """Return the build's record, which is a `Precision` in every network that has programs."""
+    """Return the `Precision` of the current model. Every network with programs has one."""
     return cast(Precision, owner.precision)

@@ -44,11 +44,12 @@ INT_SIZE = 4
 
 @record(frozen=True, slots=True)
 class Reader:
-    """How to compare the instances of a class and its subclasses, which are never rebuilt.
+    """Says how to compare the instances of a class and its subclasses.
 
-    `read` returns the parts to compare. With `is_whole`, the attributes are not compared as well.
-    With `is_value`, it does not matter whether an instance is shared or copied. If `read` omits
-    something that could matter, the verdict states `assumption`, with the nodes in place of "{}".
+    `read` returns the parts to compare. The instance's attributes are compared too, unless
+    `is_whole` is set. `is_value` says that a shared instance equals a copy. `assumption` is a text
+    for the verdict, in case `read` omits something that could matter. Its "{}" stands for the
+    nodes.
     """
 
     read: Callable[[Any], Iterable[Any]]
@@ -150,7 +151,7 @@ def read_generator_call(call: object) -> Iterable[object]:
 
 
 class IdleLoop:
-    """As much of a loop as a task needs in order to be created."""
+    """A dummy event loop, with just enough methods to create a task."""
 
     def get_debug(self) -> bool:
         return False

@@ -69,8 +69,8 @@ OPENING_EVENTS = {
     "sqlite3.connect": "sqlite3.Connection",
     "mmap.__new__": "mmap.mmap",
 }
-# By intercepted function: a check that refuses the call if it needs the program's simulated disk.
-# `disk/bypasses.py` fills this table.
+# Maps a function that works only on real files to a check. The check refuses calls that would need
+# the program's simulated disk. `disk/bypasses.py` fills this table.
 FILE_RULES: dict[str, Callable[[FrameType | None, tuple[Any, ...]], None]] = {}
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
@@ -142,8 +142,8 @@ def refuse(name: str, advice: str) -> NoReturn:
     elif advice == BLOCKING and RUNNING.job is not None:
         advice = JOB_WAITS
     effects: Any = RUNNING.effects
-    # Mention each unused stub with the same function name: the user may have meant it for this
-    # call.
+    # If the user has written a stub for a function of this name, and it is unused, mention it. It
+    # may have been meant for this call.
     for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
         advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
     stop(f"calls {caller.function or name}() {caller.place}: {advice}")
@@ -178,10 +178,10 @@ def is_forbidden() -> bool:
 
 
 def refuse_event(event: str, frame: FrameType | None, arguments: tuple[Any, ...]) -> None:
-    """Judge an audit event of a program: refuse real sockets, threads and processes.
+    """Handle an audit event of a program: refuse real sockets, threads and processes.
 
-    A signal handler only adds an assumption to the verdict. If C code opens a file, the program's
-    virtual disk decides whether that would bypass it.
+    The program may install a signal handler, but the verdict then says that no signal arrives. If C
+    code opens a real file, the program's simulated disk decides whether to refuse that.
     """
     if event in EVENTS and is_forbidden():
         refuse(*EVENTS[event])

@@ -59,14 +59,14 @@ class Sighting:
 
 
 def harmless_purposes(members: Sequence[Any]) -> Iteration:
-    """Return which of cancelling and gathering these tasks has the same effect in any order."""
+    """Return the operations on these tasks whose order is irrelevant: CANCEL, GATHER or both."""
     purposes = Iteration(0)
     if not all(issubclass(type(member), asyncio.Task) for member in members):
         return purposes
     # The order of cancellations is irrelevant if at most one task runs code when it is cancelled.
     if sum(map(reacts_to_cancel, members)) <= 1:
         purposes |= Iteration.CANCEL
-    # `gather` raises the first exception that it finds.
+    # `gather` raises the first exception that it finds, so order matters if two tasks have failed.
     if sum(map(has_failed, members)) <= 1:
         purposes |= Iteration.GATHER
     return purposes

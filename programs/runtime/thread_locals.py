@@ -1,13 +1,13 @@
 """Give each simulated pool thread its own `threading.local` values, within one real thread.
 
-The checker runs a program's executor calls (*jobs*) in its own thread. Python keys thread-local
-values by the real thread, and has no list of the `local` objects, so they cannot all be swapped at
-once. The checker's own values must stay too. So while a job runs, the C slots that get and set a
-`local`'s attributes are redirected to `access`, with the technique of `set_slots.py`. During one
-access, the object holds the values of the job's `PoolThread`.
+The checker runs a program's executor calls (*jobs*) in its own thread, so they would all see the
+same thread-local values. We cannot swap all those values before a job: Python has no list of the
+`local` objects, and the checker's own must stay. So while a job runs, each attribute access on a
+`local` goes to `access`, which swaps in the values of the job's thread. This is done by patching
+the type's C slots, as in `set_slots.py`.
 
-The search chooses which thread of a pool takes a job. It does so only when the job first could tell
-the difference, so other programs get no more states.
+The search chooses which thread of a pool runs a job. To save states, it chooses only when the job
+does something that depends on its thread.
 """
 
 from __future__ import annotations
@@ -33,12 +33,11 @@ from .fidelity import is_faithful
 from .frames import is_program_code, module_of, running_frames
 from .refusals import RUNNING
 
-MAX_THREADS = 2  # per pool; enough for a job to run in the same thread as another job, or not
+MAX_THREADS = 2  # per pool; with two, any two jobs can share a thread or not
 FEW_THREADS = f"the jobs of {{}} run in at most {MAX_THREADS} threads of each pool"
 THREAD_NAMES = ("first thread", "second thread")  # the labels of the choice in a trace
-# For each slot to redirect: its number in CPython, its position in a type object, and the number of
-# another slot with the same C signature. That slot's function, which calls a method in `LENT`, is
-# borrowed as the replacement.
+# Each entry is (slot number, position in a type object, donor slot number). The slot gets the
+# donor's C function, which has the same signature and calls a method in `LENT`.
 SLOTS = ((58, 16, 76), (69, 17, 55))  # tp_getattro from `@=`, and tp_setattro from tp_descr_set
 [NAMESPACE] = gc.get_referents(vars(local))  # the writable dict behind `vars(local)`
 
@@ -106,7 +105,8 @@ def access(operation: Callable[..., Any], storage: local, name: str, *value: obj
         if values is None:
             values = {}
             worker.values.append((storage, values))
-            if is_under_construction(storage, caller):  # the loop's thread needs `__init__` too
+            # A new `local`: run `__init__` for the loop's thread too.
+            if is_under_construction(storage, caller):
                 initialize(storage)
             else:
                 with holding(storage, values):

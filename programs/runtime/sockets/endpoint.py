@@ -1,19 +1,17 @@
 """The simulated socket that replaces `socket.socket` while the checker runs an asyncio program.
 
-It must give the results and errors of Linux. But it is part of every state, so it has no sequence
-numbers and no send buffer. A write at once becomes a *segment*, a packet that the node's *kernel*
+It must give the results and errors of Linux. To keep states small, it has no sequence numbers and
+no send buffer. A write at once becomes a packet (a `Segment`), which the node's simulated kernel
 passes to the network.
 
-* No call waits. It raises EAGAIN instead, or ends the check with an error (`refuse`) if the socket
-  is blocking.
+* No call waits. It raises EAGAIN instead. On a blocking socket, it ends the check with an error.
 * Where Linux's answer depends on timing, `may_happen` has the search try both answers.
-* The *window* is how many bytes may be unread. A writer that fills it marks its segment as "last
-  data", or is told "window full". It then writes no more until it is told "window open".
+* The *window* is how many bytes may be unread. A writer stops when it has filled the window ("last
+  data"), or when the reader says "window full". It goes on at "window open".
 * While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
 
 A *dial* is an attempt to connect. A *job* is a function that the program gave to an executor;
-`RUNNING.job` is set while it runs. `failure` makes an OSError that the program may handle. Until a
-program uses IPv6 (`is_dual_stack`), the model does not tell the versions of IP apart.
+`RUNNING.job` is set while it runs.
 """
 
 from __future__ import annotations
@@ -53,8 +51,8 @@ TYPE_FLAGS = getattr(socket, "SOCK_NONBLOCK", 0) | getattr(socket, "SOCK_CLOEXEC
 PEEK = int(socket.MSG_PEEK)
 RECEIVE_FLAGS = int(PEEK | getattr(socket, "MSG_DONTWAIT", 0))
 SEND_FLAGS = int(getattr(socket, "MSG_NOSIGNAL", 0) | getattr(socket, "MSG_DONTWAIT", 0))
-# Programs connect to these addresses only to learn their own, so SO_BROADCAST is not required. Few
-# subnets broadcast on them.
+# Programs connect to these addresses only to find out their own IP address. Few subnets broadcast
+# on them, so SO_BROADCAST is not required.
 ROUTE_PROBES = ("10.255.255.255", "192.255.255.255")
 NO_SPLIT = "no split"  # labels the default choice for a long write: it arrives whole
 END_OF_FILE = "end of file"  # labels the default choice for what a peer's crash looks like
@@ -558,10 +556,10 @@ class Socket(Options):
     def _choose_cut(self, length: int, is_first: bool, is_last: bool) -> int:
         """Choose where to split a write in two. Return the first part's length, or 0 for no split.
 
-        A long write is sent in pieces; `is_first` and `is_last` say whether this piece begins or
-        ends it. The search tries no split, the first few segment boundaries of the first piece, and
-        a split before the last byte of the last piece. Each split multiplies the states, so a
-        program gets only one (`has_split`), which the verdict states.
+        The search tries no split, a few splits near the write's start, and a split before its last
+        byte. A long write is sent in pieces, so `is_first` and `is_last` say whether this piece has
+        the start or the end. Each split multiplies the states, so a program gets only one. The
+        verdict says so.
         """
         segment = self.kernel.sizes.tcp_segment
         # A write within one node is by default not split, since real loopback segments are large.
@@ -701,8 +699,8 @@ class Socket(Options):
             self._break(errno.ETIMEDOUT)
         elif kind in ("reset", "disconnect"):
             self._break(errno.EPIPE if self.has_eof else errno.ECONNRESET)
-            # If the peer's own close has caused the error, a server's handler that ends with it
-            # does not fail the check.
+            # Note whether the peer has hung up. A server's handler may raise the resulting error
+            # without failing the check.
             self.is_hang_up = segment.kind == "reset"
         else:  # "close", or "unwanted": our data has reached a socket that was closed
             self._disconnect()
@@ -713,14 +711,14 @@ class Socket(Options):
 
     def _reopen(self) -> None:
         """Allow writes again, since the peer has read enough."""
-        # The flag may be clear already: "window open" can come twice, if "window full" and "last
-        # data" have crossed.
+        # `is_full` may be False already. "window open" comes twice if the reader's "window full"
+        # and the writer's "last data" were in flight together.
         if self.is_full:
             del self.is_full
             self.has_reopened = True  # lets the next write take more than one window
 
     def sends_probes(self) -> bool:
-        """Return whether TCP expects answers from the peer even while no data is in flight."""
+        """Return whether real TCP would probe the peer now, as with keep-alive or a full window."""
         is_waiting = self.is_full or self.on_unanswered is not None
         return is_waiting or bool(self._number(socket.SO_KEEPALIVE))
 

@@ -1,20 +1,17 @@
 """The simulated network stack of one program: it owns the sockets, and routes their packets.
 
-The program's event loop expects a selector, and the checker's network expects a node that sends and
-receives messages. A `Kernel` is both. Its messages are *segments*, whose `source` and `target` are
-ports. A *dial* opens a TCP stream with three segments: "connect", "accept" (or "refuse") and
-"confirm". The server makes its socket only at "confirm".
+A `Kernel` is the selector of the program's event loop. It also exchanges packets, called
+*segments*, with other nodes through the checker's network. Opening a TCP connection (a *dial*)
+takes three segments: "connect", "accept" (or "refuse") and "confirm". The server makes its socket
+only at "confirm". A connection is identified by (peer node, number).
 
-* What a step sends waits in `outbox` until the step ends. A `Send` travels on a link or a
-  connection, a `Post` outside any connection, and a `Close` ends a connection.
-* Different histories should lead to equal states where possible. So the lowest free descriptor and
-  port are used, the tables are sorted after each step, and an attribute is deleted when it returns
-  to its default.
+What a step sends waits in `outbox` until the step ends. A `Send` travels on a link or a connection,
+a `Post` outside any connection, and a `Close` ends a connection. The search may crash the program
+just before or after each `with lasting("send")` block.
 
-A *connection* is (peer node, number). A socket's `partner` is its other end, if that is in the same
-node. `effects`, also in `CURRENT.value`, records what the running step does. `lasting("send")`
-marks a send before or after which the search may crash the program. `may_happen` has the search try
-both answers, and `refuse` ends the check with an error.
+Different histories should lead to equal states where possible. So the lowest free descriptor and
+port are used, and the tables are sorted after each step. An attribute is deleted when it returns to
+its default.
 """
 
 from __future__ import annotations
@@ -90,7 +87,7 @@ class Kernel(selectors._BaseSelectorImpl):
     # These are defaults. An instance stores an attribute only if its value differs.
     sizes = REAL_SIZES
     has_split = False  # whether a write has been split in two; a program gets only one split
-    # Each (socket type, port) that was closed since a port of that type was last assigned.
+    # The recently closed ports, as (socket type, port). `free_port` skips each of them once.
     closed_ports: tuple[tuple[int, int], ...] = ()
     probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way
     out_of_range: tuple[str, ...] = ()  # the programs to which this one is never linked
@@ -232,11 +229,11 @@ class Kernel(selectors._BaseSelectorImpl):
         return [s for s in self.sockets.values() if port and (s.type, s.port) == (kind, port)]
 
     def free_port(self, kind: int) -> int:
-        """Return the lowest free port, skipping those closed since the last call for this `kind`.
+        """Return the lowest free port for `kind`, which is SOCK_STREAM or SOCK_DGRAM.
 
-        Linux rarely reuses a port at once, and a peer could mistake the new socket for the old one.
-        Ports that were closed earlier are reused, so that states repeat. `kind` is SOCK_STREAM or
-        SOCK_DGRAM, whose ports are separate. A dial keeps its port until it is answered.
+        Ports that were closed since the previous call for `kind` are skipped. Linux rarely reuses a
+        port at once, and a peer could mistake the new socket for the old one. Later calls do reuse
+        those ports, so that states repeat. A dial keeps its port until it is answered.
         """
         used = {each.port for each in self.sockets.values() if each.type == kind}
         closed = vars(self).pop("closed_ports", ())
@@ -246,9 +243,7 @@ class Kernel(selectors._BaseSelectorImpl):
         return lowest(FIRST_PORT, used | self.dials.keys())
 
     def release_port(self, sock: Socket) -> None:
-        """Note a closing socket's port, if the kernel assigned it, so the next `free_port` skips
-        it.
-        """
+        """Have the next `free_port` skip a closing socket's port, if the kernel assigned it."""
         is_assigned = 0 <= sock.port - FIRST_PORT < ASSIGNED_PORTS
         if is_assigned and not self.bound(sock.type, sock.port) and not self.is_former():
             self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
@@ -293,7 +288,8 @@ class Kernel(selectors._BaseSelectorImpl):
         if node == self.name:
             self._receive_datagram(node, host, datagram)
         elif node is not None:
-            # "undeliverable" is the kernel's own reply, so no crash is tried around it.
+            # The search may crash the program at a send, but not at the kernel's own
+            # "undeliverable" reply.
             with UNWATCHED if datagram.kind == "undeliverable" else lasting("send"):
                 self._post_to_node(node, datagram)
 
@@ -328,8 +324,8 @@ class Kernel(selectors._BaseSelectorImpl):
         effects: Any = CURRENT.value  # a finalizer may send outside any step
         if effects and datagram.kind != "undeliverable":  # the program does not send that kind
             self.assume("each datagram from {} that arrives is whole and undamaged")
-        # In reality, a node that has not been heard from may not have started yet. Record the send,
-        # so that the verdict can say if no execution has covered that case.
+        # If we have never heard from the receiver, it might not have started yet. Record the send,
+        # so that the verdict can warn if that case was never checked.
         if effects and node not in COPIES.hold(effects.node).known_peers:
             COPIES.hold(effects.node).asked_peers.add(node)
             precision_of(effects).first_datagrams.add((self.name, node, datagram.destination))
@@ -339,8 +335,8 @@ class Kernel(selectors._BaseSelectorImpl):
     def emit(self, connection: Connection, segment: Segment) -> None:
         """Queue a segment on a connection, until the end of the step."""
         peer, number = connection
-        # A crash is tried only around data. Other segments are the kernel's own, or tell the peer
-        # no more than a crash would.
+        # The search may crash the program at this send only if it carries data. Other segments come
+        # from the kernel itself, or tell the peer no more than a crash would.
         with lasting("send") if segment.kind in DATA else UNWATCHED:
             self.outbox.append(Send(peer, segment, number))
 
@@ -378,7 +374,7 @@ class Kernel(selectors._BaseSelectorImpl):
         return replace(segment.reply(kind), data=window)
 
     def _setting(self, name: str) -> bytes:
-        """Encode the setting `name` of `sizes` as a segment's data; empty if it has its default."""
+        """Encode a size setting, such as `tcp_window`, for a segment. The default becomes b""."""
         size = getattr(self.sizes, name)
         return b"" if size == getattr(REAL_SIZES, name) else str(size).encode()
 

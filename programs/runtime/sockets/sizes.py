@@ -1,12 +1,11 @@
 """The sizes at which simulated TCP splits a write, or makes the sender wait.
 
-Real TCP may split data anywhere, but the search cannot try every byte. So a write is split only if
-it exceeds a real connection's segment, and then at a few representative places.
+Real TCP may split data anywhere, but the search cannot try every byte. So only a write that is
+longer than a real TCP segment is split, and only at a few representative places.
 
-The *window* is how many bytes may be unread. States hold no running count of bytes, which would
-never repeat. Instead a sender stops when it has written a window within one step ("last data"), or
-when the receiver says that a window is unread ("window full"). It goes on once less is unread
-("window open").
+The *window* is how many bytes may be unread. We keep no running count of bytes, or states would
+never repeat. Instead a sender stops when it has written a whole window in one step, or when the
+receiver reports a full window. It goes on once the receiver has made room.
 """
 
 from __future__ import annotations

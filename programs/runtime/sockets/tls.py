@@ -192,10 +192,10 @@ class PlainSession:
     do_handshake = verify_client_post_handshake = compression = do_nothing
 
     def getpeercert(self, binary_form: bool = False) -> object:
-        """Return the peer's certificate in the cases where Python's answer is known to be empty.
+        """Return the empty result that Python gives if certificates are not verified.
 
-        Without verification, a server gets None, and a client gets {} unless it asks for
-        `binary_form`. Other cases go to `unknown`.
+        A server gets None. A client gets {}, unless it asks for `binary_form`. All other cases
+        would need a real certificate, and go to `unknown`.
         """
         if self.context.verify_mode == ssl.CERT_NONE:
             if self.server_side:

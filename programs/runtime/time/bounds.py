@@ -1,10 +1,11 @@
 """Keep a program's timers from firing if the settings `clock_limit` or `dormant_timers` say so.
 
 Background work, such as a loop that counts its rounds, makes new states forever. *Silencing* its
-timers lets the search end. That leaves out some executions, and adds others that real time forbids.
-So the verdict must say if a timer was silenced, and a trace must say if it relies on that.
+timers lets the search end. A silenced timer never fires, but stays in the state until it is
+cancelled.
 
-A silenced timer never fires, but stays in the state until it is cancelled.
+The search then misses some executions, so the verdict says if a timer was silenced. It also finds
+executions that are impossible in real time, so a trace says if it relies on a silenced timer.
 """
 
 from __future__ import annotations

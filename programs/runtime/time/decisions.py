@@ -88,7 +88,10 @@ def formats_field(argument: str, value: object, pattern: object) -> bool:
 
 
 def computes(symbol: str, left: object, right: object) -> bool:
-    """Return whether a binary operator compares or dissects a date, unlike adding or rescaling."""
+    """Return whether a binary operator compares a date, or extracts a part of it.
+
+    Adding to a date or changing its unit does not count.
+    """
     operator = symbol.removesuffix("=")
     if operator == "[]":
         return subscripts(symbol, left, right)
@@ -135,7 +138,7 @@ def is_watched(frame: FrameType) -> bool:
 
 
 class DecisionWatch:
-    """Looks for a decision by a date during one step, or one call of a property."""
+    """Looks for code that acts on a date, during one step or one call of a property."""
 
     def __init__(self, precision: Precision) -> None:
         self.precision = precision

@@ -1,15 +1,14 @@
 """Detect code that notices that a simulated clock returns an imitation of a number.
 
-A *reading*, the result of `time.time()` or the like, is usually a *stand-in*: an object whose
-methods report how it is used. Code can tell it from a real number in two ways that call no method.
-One is `type(t)`. The other is C code that rejects it with an error, which the program may catch.
-Both are watched once code outside asyncio has a reading, through `sys.monitoring` or, on Python
-3.11, through `tracing`.
+In a checked program, `time.time()` and the like usually return a *stand-in*: an object that poses
+as a number and reports how it is used. We call any result of a clock a *reading*.
 
-If code may have noticed a stand-in, the model could differ from a real run. So
-`clock.need_plainer()` restarts the search with readings that are more like real numbers, which is
-always safe but costs states. `INDIFFERENT` lists the modules, such as asyncio and the checker, that
-are known to treat both alike.
+A stand-in cannot itself see two uses that give it away. One is `type(t)`. The other is C code that
+rejects it with an error, which the program may catch. This module watches for both, through
+`sys.monitoring` or, on Python 3.11, through `tracing`.
+
+After either use, the model could differ from a real run. So `clock.need_plainer()` restarts the
+search with readings that are more like real numbers. That is always safe, but costs states.
 """
 
 from __future__ import annotations

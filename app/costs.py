@@ -130,8 +130,9 @@ def compare_costs(question: Costs, system: HuntSystem, progress: Listener) -> Co
 
 
 def batches(pairing: Pairing, question: Costs, progress: Listener) -> Iterator[list[Pair]]:
-    """Yield pairs of runs in batches. Each batch is first checked for forbidden side effects of
-    handlers.
+    """Run the pairs, and yield them in batches.
+
+    A batch is yielded only after a check that its handlers had no forbidden side effects.
     """
     seconds = question.seconds
     limit = question.examples or (DEFAULT_RUNS if seconds is None else None)

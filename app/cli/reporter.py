@@ -1,10 +1,10 @@
 """Print results and save traces for the commands that search a model, such as `check`.
 
-A target is a model that is named on the command line. The output for each target ends in a closing
-block (`Ending`): the verdict, and the commands to run next.
+Each model on the command line is a *target*. Its output ends with a closing block (`Ending`), which
+gives the verdict and the commands to run next.
 
-A violation is announced and saved as soon as it is found, and is withdrawn if the final result
-lacks it. An `Unconfirmed` failure is a failing run that has not yet been repeated to confirm it.
+A violation is announced and saved as soon as it is found. If the final result lacks it, it is
+withdrawn. A failing run is `Unconfirmed` until it has been repeated.
 """
 
 from __future__ import annotations
@@ -79,9 +79,11 @@ class Reporter:
         self.endings: list[Ending] = []  # the closing blocks of finished targets
         self.pending: Ending | None = None  # the latest closing block, until it is printed
         self.saved: list[SavedTrace] = []
-        # By property, the trace file of each announced violation that no result contains yet.
+        # The violations that were announced early and await the final result: property -> trace
+        # file.
         self.announced: dict[str, Path | None] = {}
-        self.unconfirmed: dict[str, Path | None] = {}  # the same for `Unconfirmed` failures
+        # The saved `Unconfirmed` failures: property -> trace file.
+        self.unconfirmed: dict[str, Path | None] = {}
         if self.lines.quiet and tell != "none":
             from .options.common import warn_unused
 
@@ -269,7 +271,9 @@ class Reporter:
             paths = save_traces(result, self.folder, name_world)
             runs = self.record_unconfirmed(result)
         except FileError as error:
-            self.unconfirmed.clear()  # so their files stay; they may be the only traces
+            # Forget the unconfirmed runs, so that their files are not deleted. They may be the only
+            # traces.
+            self.unconfirmed.clear()
             from .options.common import refuse
 
             self.codes.append(refuse(error))
@@ -338,7 +342,7 @@ class Reporter:
     ) -> Ending:
         """Return the result's closing block, with commands that replay the traces in `paths`.
 
-        `commands` are suggested after the urgent replays, and before the optional ones.
+        The most important replays are listed first, then `commands`, then the other replays.
         """
         ending = result.ending(others=others).adding(*self.stale_trace_notes(result))
         culprit = result.culprit()

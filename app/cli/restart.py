@@ -36,8 +36,8 @@ def restart_under(seed: str) -> None:
         options = [heeding for each in options if (heeding := heeding_environment(each)) != "-"]
     environment[VARIABLE] = seed
     arguments = [*options, *sys.orig_argv[-len(sys.argv) :]]
-    # Restart only if something changes. An option such as -R overrides the seed, and would cause
-    # endless restarts.
+    # Restart only if the arguments or the seed variable would change. Otherwise an option such as
+    # -R, which overrides the seed, would cause endless restarts.
     if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
         with suppress(OSError):
             if os.name == "nt":

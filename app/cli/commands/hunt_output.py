@@ -104,8 +104,9 @@ class FindingOutput(ABC, Generic[F]):
         if report.is_verbose():
             self.print_causes(result.findings)
         shown = self.print_traces(result)
-        # Add a replay command for each shown finding that `paths` lacks because it decides no
-        # verdict, such as a failure that the unchanged protocol may have too.
+        # Add a replay command for each printed finding whose trace is not in `paths`. These
+        # findings decide no verdict. One example is a failure that the unchanged protocol may have
+        # too.
         steps = []
         for finding in shown:
             path = self.saved(finding).trace
@@ -138,4 +139,7 @@ class FindingOutput(ABC, Generic[F]):
 
     @abstractmethod
     def checks_of(self, finding: F) -> list[Command]:
-        """Return a command that checks the finding's network fully, or [] if it may not end."""
+        """Return a command that checks the finding's network exhaustively.
+
+        Return [] if that check might run forever.
+        """

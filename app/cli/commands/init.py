@@ -167,8 +167,9 @@ def init_example(file: str | None, name: str) -> None:
         from roamcheck.pubsub.hooks import WIDER_BOUNDS
 
         options = " ".join(f"--set {name}={value}" for name, value in WIDER_BOUNDS.items())
-        # With explicit bounds, a hunt cannot repeat a move until it exceeds a limit in the code. So
-        # suggest one hunt without the bounds, and one with them.
+        # Suggest two hunts, one with wider bounds and one with none set. Only the hunt without
+        # bounds can repeat a move often enough to exceed a limit in the code, such as a window
+        # size.
         report.say("then hunt past the limits in its code, and for races:")
         report.say(f"  roamcheck hunt {quoted}\n  roamcheck hunt {quoted} {options}")
 

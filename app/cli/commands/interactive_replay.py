@@ -1,7 +1,9 @@
 """Let the user step through a saved execution, for `roamcheck replay --interactive`.
 
-`Session.execute` takes one typed command and returns the text to print. In a *widened* timed model,
-durations are rounded outward to coarse clock ticks, so real times must be computed separately.
+`Session.execute` takes one typed command and returns the text to print.
+
+A *widened* model rounds its durations to coarse clock ticks, so it allows more timings than are
+really possible. The real time of each step is then computed separately.
 """
 
 from __future__ import annotations
@@ -156,9 +158,10 @@ class Session:
                 yield f"{step}  is impossible: {result}"
 
     def continuations(self) -> dict[Step, Trace | Conflict]:
-        """Map each next step of a widened model to the extended trace, or a timing conflict.
+        """Try each possible next step of a widened model, and return the results by step.
 
-        This includes steps that become enabled only after some clock ticks.
+        A result is the trace with that step added, or a `Conflict` if the real durations rule the
+        step out. Steps that must first wait for some clock ticks are tried too.
         """
         model = self.trace.model
         presenter = self.trace.system.presenter

@@ -1,8 +1,10 @@
-"""Suggest a `roamcheck hunt` command when a passing run has not reached a limit in the user's code.
+"""Suggest a `roamcheck hunt` command that can exceed a limit in the user's code.
 
-Such a limit is a constant like a window size, and bugs may lie beyond it. A hunt (many random runs)
-can exceed it with a *burst*, which repeats one kind of move many times. Bursts need a model that
-does not bound its moves. `is_hunt` says that the passing run was itself a hunt.
+A run may pass only because it never reached a limit, such as a window size. A hunt (many random
+runs) can get past the limit with a *burst*: it repeats one kind of move many times. This works only
+if the model does not bound its moves.
+
+In this file, `is_hunt` is true if the run that passed was itself a hunt.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ LIBRARY_BOUNDS = ("events", "moves")
 
 
 def variant_hunt(variant: str, result: Result, is_hunt: bool) -> Command | None:
-    """Return a command that hunts the variant with bursts, or None if this run already did."""
+    """Return a hunt with bursts for the modified protocol, or None if this run was one."""
     if is_hunt and not given_words("moves"):
         return None
     words = ["hunt", "--protocol", variant, *given_words("readings", "reading", "radio", "losses")]
@@ -41,10 +43,10 @@ def variant_hunt(variant: str, result: Result, is_hunt: bool) -> Command | None:
 
 
 def network_hunt(question: GraphHunt, result: Result, is_hunt: bool) -> Command | None:
-    """Return a command that hunts the model with bursts. Its description says if the model must be
-    edited first.
+    """Return a command that hunts the user's model with bursts.
 
-    Return None if this run already was such a hunt, or if bursts are impossible for the model.
+    If the model needs an edit first, the command's description says so. Return None if this run
+    already used bursts, or if the model has no move to repeat.
     """
     given = {name: value for name, value in (question.params or {}).items() if name != GRAPH}
     system = loaded(question, given)
@@ -83,7 +85,7 @@ def obstacle(system: GraphSystem) -> str:
 
 
 def wider_params(system: GraphSystem, given: dict[str, object]) -> Iterator[dict[str, object]]:
-    """Yield `given`, and then variations of these parameters that may lift the bound on moves."""
+    """Yield model parameters that might allow bursts: first `given`, then variations of it."""
     yield given
     if given.keys() & LIBRARY_BOUNDS:
         yield {name: value for name, value in given.items() if name not in LIBRARY_BOUNDS}

@@ -250,9 +250,9 @@ def parse_timing(
 
 
 def upper_bound(flag: str, span: Span) -> float:
-    """Return the high end of a (low, high) range of seconds, given as the option `flag`.
+    """Return the maximum of `span`, the range of seconds given for the option `flag`.
 
-    The driver of a run takes only a maximum, so warn if the user also chose a minimum.
+    A run ignores the minimum, so warn if the user chose one.
     """
     if 0 < span[0] < span[1]:
         report.warn(f"warning: {flag}: the lower bound has no effect")

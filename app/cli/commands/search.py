@@ -90,8 +90,8 @@ def search_target(reporter: Reporter, question: Sample) -> ExitCode:
 
 def print_discoveries(result: Result) -> None:
     """Print in which run each trace was found, and how far it was shrunk."""
-    # A discovery has the number of the run that found a trace (`example`), the trace's length
-    # before shrinking, and the shortest length if a breadth-first search determined it.
+    # A discovery records how a trace was found: in which run (`example`), and with what length
+    # before shrinking. `shortest` is the minimum length, if a breadth-first search found it.
     hits = [(p.discovery, name) for name, p in result.properties.items() if p.discovery]
     rows = [
         (

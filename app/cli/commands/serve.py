@@ -186,7 +186,7 @@ async def serve_forever(
 
 
 class RequiredLog:
-    """A node's log file. If a write fails, the command exits rather than take unlogged steps."""
+    """A node's log file. A failed write ends the command, so that no step goes unlogged."""
 
     def __init__(self, node: SocketNode, path: Path) -> None:
         """Open the log at `path` for the entries of `node`. Raises FileError."""
@@ -247,7 +247,10 @@ def serve_until_signal(
 
 @contextmanager
 def cancelled_by_signals(task: asyncio.Task[None]) -> Iterator[None]:
-    """Cancel `task` between two steps on a signal. A second signal interrupts a stuck handler."""
+    """Make a signal cancel `task` once the node's current step has finished.
+
+    If that step is stuck, a second signal interrupts it.
+    """
     numbers = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
     # The handlers to restore. A signal that is ignored, as under nohup, stays ignored.
     previous = {n: handler for n in numbers if (handler := signal.getsignal(n)) != signal.SIG_IGN}

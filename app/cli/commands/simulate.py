@@ -257,7 +257,10 @@ def simulate(
 
 
 def lossy_command(result: SimulationResult, given_budget: int | None) -> Command | None:
-    """Return a command line that lets `--loss` take effect, or None if no option is missing."""
+    """Return this command line plus the options that `--loss` needs to drop messages.
+
+    Return None if `--loss` is unused or needs no further option.
+    """
     options = []
     has_budget = result.unused_option is None
     if isinstance(result.system, ScenarioSystem):

@@ -91,7 +91,7 @@ def given_options(names: Iterable[str]) -> list[str]:
 
 
 def warn_unused(names: Iterable[str], when: str) -> None:
-    """Warn that each option in `names` that the user passed "has no effect", followed by `when`.
+    """Print "FLAG has no effect WHEN" for each option in `names` that the user passed.
 
     Use this only for options that cannot affect a verdict.
     """

@@ -52,7 +52,7 @@ def again(*options: str, purpose: str) -> Command:
 
 
 def accepting(ending: Ending, result: Result) -> Ending:
-    """Return `ending` with a command that passes `--accept` for each warning that fails the run."""
+    """If warnings make the run fail, return `ending` with a suggestion to `--accept` them."""
     labels = dict.fromkeys(each.label for each in result.gate.objections(result.doubts))
     if not labels:
         return ending

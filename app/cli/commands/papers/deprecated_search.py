@@ -136,8 +136,8 @@ def sample_scenarios(
         for count, scenario in enumerate(scenarios, 1):
             show(f"{count:,} of {len(scenarios):,} scenarios")
             for name in violated(scenario, tuple(question.selected)):
-                # Sample again with only this property, since the later search must find it that
-                # way.
+                # The later search looks for this property alone. Confirm that sampling finds the
+                # violation that way too.
                 if violated(scenario, (name,)):
                     config = to_config(scenario, question)
                     saved = replace(config.effective_scenario(), protocol=config.protocol)

@@ -116,7 +116,11 @@ def to_bounds(question: GeneratedSizes) -> EnumerationBounds:
 
 
 def require_few_renamings(bounds: EnumerationBounds) -> None:
-    """Raise BoundsError if it would take too long to drop scenarios that differ only in names."""
+    """Raise BoundsError if the scenarios are too large for symmetry reduction.
+
+    The reduction finds duplicates by trying every renaming of a scenario, which would take too
+    long.
+    """
     largest = {name: max(getattr(size, name) for size in bounds.sizes) for name in SIZES}
     # Symmetry reduction permutes the nodes, filters and events of each kind, and the moves.
     renamings = prod(
@@ -456,7 +460,10 @@ def ending_of(totals: BatchSummary, caveats: Caveats, complete: bool, code: Exit
 
 
 def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
-    """Yield the summary's rows: the verdicts, grouped by equal counts, and then the caveats."""
+    """Yield the summary's rows: first the verdicts, then the caveats.
+
+    Properties with the same verdict and counts share a row.
+    """
     from roamcheck.checker.verdicts.gate import NOT_STRICT
     from roamcheck.spec.properties import is_required
 
@@ -511,8 +518,9 @@ def bound_facts(question: Enumeration, caveats: Caveats) -> Iterator[str]:
 def with_next_step(
     ending: Ending, question: Enumeration, totals: BatchSummary, examples: Mapping[Cause, Example]
 ) -> Ending:
-    """Add to `ending` the most frequent cause and its replay command. Without violations, suggest a
-    larger hunt.
+    """Return `ending` with the most frequent cause and a command to replay it.
+
+    If nothing was violated, suggest random runs on larger networks instead.
     """
     if totals.violating:
         cause, group = totals.ranked_causes()[0]

@@ -71,7 +71,11 @@ class Evaluation:
         return config
 
     def key_of(self, point: Point) -> str:
-        """Return a run's job key. It covers a variant's code, so --resume notices an edit."""
+        """Return the key that identifies a run's job.
+
+        The key includes a digest of the user's modified protocol, if any, so --resume notices an
+        edit.
+        """
         variant = self.config_at(point).variant
         code = [] if variant is None else [variant.digest()]
         return signature(point, self.params, self.reading, *code)

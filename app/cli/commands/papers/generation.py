@@ -92,7 +92,7 @@ def draw_scenarios(
     with report.counting("scenarios", count) as tick:
         for number, candidate in enumerate(candidates, 1):
             tick(number)
-            # If `has_pool` is false, the scenario may be large. Its title then omits the order of
+            # Scenarios that are drawn one by one may be large. Their titles omit the order of
             # moves, which could fill pages.
             title = scenario_title(candidate if has_pool else replace(candidate, before=()))
             yield to_scenario(candidate, f"generated-{number:06}", title)
@@ -106,10 +106,10 @@ def draw_scenarios(
 
 
 def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
-    """Return whether it is quick enough to make all `draws` first, and then pick among them.
+    """Return whether there is time to make all `draws` first, and pick among them afterwards.
 
-    Releases up to 0.4.0 always did so. With `--seed`, more work is allowed, so that an old seed
-    still gives the same scenarios, unless drawing them took minutes.
+    Releases up to 0.4.0 always drew that way. An old `--seed` should still give the same scenarios,
+    so with that option the drawing may take longer, though not minutes.
     """
     work = fmean(work_per_draw(size, bounds) for size in bounds.sizes)
     if work > MAX_WORK_PER_DRAW:

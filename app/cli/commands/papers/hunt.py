@@ -66,8 +66,8 @@ class HuntOutput(FindingOutput[SeedFinding]):
 
     def checks_of(self, finding: SeedFinding) -> list[Command]:
         scenario = self.saved(finding).scenario
-        # If numbers rise forever in the trace's cycle, the states are infinite and `check` would
-        # not end.
+        # Do not suggest `check` if a number grows each time the trace's cycle repeats. There are
+        # then infinitely many states, and `check` would never end.
         if scenario is None or (finding.trace and finding.trace.has_rising_numbers):
             return []
         words = ["check", str(scenario), *self.system.trace_files.replay_options()]

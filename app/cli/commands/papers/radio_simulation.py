@@ -73,8 +73,8 @@ COST_COLUMNS = (
     ("sent", "frames", "{:,.0f}"),
     ("migrations", "migrated", "{:.1f}"),
 )
-# The metrics that are undefined if a run expected or delivered no events. Each maps to the metric
-# whose value 0 identifies such a run.
+# Some metrics are undefined in a run without expected or delivered events. Each key here is
+# undefined if the metric it maps to is 0: "rate" if "to_receive" is 0, for example.
 NEEDS_EVENTS = {"rate": "to_receive", "hops": "hops", "max_hops": "hops", "delay": "hops"}
 MetricsRow = tuple[Sequence[str], Mapping[str, Any]]  # labels and metrics
 MOVE_WINDOWS = ((1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 4))  # moves before and after the event

@@ -108,11 +108,11 @@ def warn_problems(where: str, record: Mapping[str, Any]) -> None:
 
 
 def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
-    """Return the table cell with each property's verdict.
+    """Return the text of each property's verdict, for one row of the table.
 
-    `record` is the JSON result of one combination of parameters: an exhaustive exploration, with
-    any random "searches" that followed it. A search's verdict replaces the exploration's if its
-    `evidence` ranks higher. "length" is the length of a property's trace, or None.
+    `record` is the JSON result of one combination of parameters. It holds an exhaustive exploration
+    and any later random "searches". The verdict with the strongest `evidence` is shown, with the
+    "length" of its trace.
     """
     results = dict(record.get("properties", {}))
     for search in record["searches"]:
@@ -132,6 +132,6 @@ def verdict_cells(record: Mapping[str, Any]) -> dict[str, str]:
 
 
 def evidence(result: Mapping[str, Any]) -> tuple[bool, bool]:
-    """Return a sort key that ranks a conclusive trace above a suspected failure, above no trace."""
+    """Return a sort key. A conclusive trace ranks highest, then a suspicion, then no trace."""
     has_trace = result.get("length") is not None
     return has_trace and "suspicion" not in result, has_trace

@@ -220,7 +220,7 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
 
 
 def worst_example(summary: Summary) -> Row | None:
-    """Return the violation to show first, preferring one that the unchanged protocol lacks."""
+    """Return the violation to show first. Those caused by the user's changes are preferred."""
     from roamcheck.checker.sweeps.report.hunt_overview import worst_causes
     from roamcheck.checker.sweeps.report.overview import is_required
 
@@ -250,8 +250,8 @@ def example_text(summary: Summary, row: Row) -> str:
         where = combination_name(row)
     steps = plural(row["steps" if isinstance(summary, ScopeSummary) else "length"], "step")
     text = f"{row['property']} is violated in {steps} ({where})"
-    # Quote the failed check without comment: its text may say either what should hold or what went
-    # wrong.
+    # Just quote the text of the failed check. It may say what should hold or what went wrong, so no
+    # explanation fits both.
     check = display_text(row["conjunct"])
     is_its_name = check.replace("_", " ") == row["property"].replace("_", " ")
     return text if is_its_name else f'{text}, at the check "{check}"'
@@ -331,8 +331,9 @@ def run_queries(
 
                 verdict = judge_sweep(store, gate)
                 return summarize_deviations(store, manifest["asked"]), verdict
-            # Each stored row says whether it passes --strict. But --accept, or the result for
-            # another network size, can overrule a row's warnings. So compute the verdict first.
+            # Compute the verdict before the summary, which needs to know what passes --strict. The
+            # stored rows may be wrong about that: --accept, or the result for another network size,
+            # can overrule their warnings.
             if gate != Gate() or manifest["kind"] == SCOPES:
                 verdict = judge_sweep(store, gate)
                 passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
@@ -340,8 +341,9 @@ def run_queries(
             # Summarize before judging, since `summarize` gives the better error for a damaged file.
             summary = summarize(store, set_status)
             verdict = judge_sweep(store, gate)
-            # By default, the page and JSON only count warnings. Spell out OTHER_PROTOCOL: it means
-            # that a saved failure passed with a different protocol than the one that failed.
+            # The page and the JSON normally just count warnings, but OTHER_PROTOCOL is shown in
+            # full. It warns that a scenario was saved as a failure of one protocol, and passed here
+            # with another.
             if isinstance(summary, ScenarioSummary) and any(
                 row["holds_not_strict"] for row in summary.outcomes
             ):
@@ -408,10 +410,11 @@ def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
 
 
 def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str, str]:
-    """Map each swept model in `places` to the `--model` file that may be run to replay it.
+    """Match the sweep's models (`places`) to the files given with `--model` (`models`).
 
-    Files match by path, or else by name, since they may have moved. A `:NAME` suffix is ignored,
-    because a trace records the name of its model's function.
+    Return the file for each matched model. That file may be run to replay the model's traces. Files
+    match by path, or else by name, since they may have moved. A `:NAME` suffix is ignored, because
+    the trace records it.
     """
     swept = {place: Path(split_target(place)[0]) for place in places}
     targets = {}

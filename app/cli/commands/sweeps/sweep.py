@@ -206,8 +206,8 @@ def scenario_plan(question: ScenarioSweep) -> SweepPlan:
     from roamcheck.checker.sweeps.plans.scenarios.sources import load_sources
 
     axes = axes_of(question)
-    # Validate --property now, unless a variant may define more properties. Planning validates those
-    # after loading its file.
+    # Validate --property early. A user's protocol file may define more properties, so in that case
+    # the validation waits until the file is loaded.
     if not any(is_variant_file(str(name)) for name in axes.protocols):
         for name in question.selected:
             require_choice("--property", name, tuple(PROPERTIES))

@@ -347,8 +347,9 @@ def print_fault_models(combinations: Sequence[Row], names: list[str]) -> None:
 
 
 def print_parameters(summary: GridSummary) -> None:
-    """Print the verdicts by value of each varied parameter, unless each value has just one
-    combination.
+    """Print a table for each varied parameter, with the verdict counts for each of its values.
+
+    Skip a parameter if each value occurs in only one combination.
     """
     combinations = len(summary.combinations)
     for name, values in overview.counts_by_parameter(summary).items():
@@ -562,13 +563,13 @@ def print_hunt_tables(summary: HuntSummary) -> None:
     if isinstance(summary, MatrixSummary):
         print_matrix(summary.table)
         return
-    # With --regressions, shorten the table: most rows count failures that the user has not asked
-    # about.
+    # With --regressions, the user asks only about new failures. Most rows count other failures, so
+    # shorten the table.
     print_failing_seeds(summary, room() if summary.asked.get("regressions") else None)
     for hunt, causes in hunt_overview.causes_by_hunt(summary):
         for blame, title, group in hunt_overview.cause_groups(hunt, causes):
-            # The closing block covers causes that were compared with the unchanged protocol, so
-            # print them only with -v.
+            # A cause has a `blame` if it was compared with the unchanged protocol. The closing
+            # block covers these causes, so print them only with -v.
             if blame is None or report.is_verbose():
                 (print_cause_extents if blame == "own" else print_cause_names)(title, group)
 

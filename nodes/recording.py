@@ -90,8 +90,9 @@ class LineWatch:
         self.trace: TraceFunction = trace
 
     def last_useful_line(self) -> float:
-        """Return the line after which tracing a call can stop: the last unexecuted one, or `inf` if
-        the function loops.
+        """Return the last line that has yet to run. Tracing a call can stop after that line.
+
+        Return `inf` if the function has a loop, which may jump back.
         """
         return inf if self.has_loop else max(self.groups, default=0)
 

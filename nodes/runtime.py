@@ -18,7 +18,7 @@ from .support.inspection import stored_attribute
 from .support.records import record
 
 # A runtime registers its own code in these sets, so that the checker can classify stack frames.
-RUNTIME_PACKAGES: set[str] = set()  # prefixes like "a.b."; what they call counts as model code
+RUNTIME_PACKAGES: set[str] = set()  # module prefixes ("a.b."); their callees count as model code
 STEP_MODULES: set[str] = set()  # modules whose stack frames last for exactly one step
 
 # The event that tells a node that a tick of model time has passed. Its handler gets the tick's
@@ -61,9 +61,11 @@ class Runtime:
     sealed: Collection[str] = ()  # packages whose globals are only caches, in every network
     # In a model without time, these timers fire only when no message is in flight.
     patient_timers: Collection[str] = ()
-    # Needed if a crash can interrupt a handler at points other than its sends.
+    # Runs a handler that a crash may interrupt. If None, a handler is interrupted only at its
+    # sends.
     run_cut: CutRunner | None = None
-    reports_disconnects: bool = False  # True: a node hears of them even without `link_down`
+    # Whether a node learns of disconnects even without a `link_down` handler.
+    reports_disconnects: bool = False
     supports_counters: bool = True  # whether a check can renumber a `counter` in such a node
     # Whether a handler is rerun for each iteration order of the sets that it builds.
     reruns_handlers: bool = True
@@ -83,7 +85,7 @@ class Runtime:
         return library_code
 
     def own_timer_ticks(self, name: str) -> int | None:
-        """Return the most clock ticks before the internal timer `name` fires. None for a user's
+        """Return how many clock ticks the internal timer `name` may wait. None for a user's
         timer.
         """
         return None
@@ -97,10 +99,10 @@ class Runtime:
         return nullcontext()
 
     def holding_rest(self, node: Any, met: Container[int]) -> AbstractContextManager[None] | None:
-        """Return a context that attaches a node's unreferenced state to it, or None if needless.
+        """Return a context in which a node refers to all of its state, or None if none is needed.
 
-        An example is an asyncio task that nothing refers to, but that must be saved with the node.
-        `met` has the addresses of the objects that are reachable from the node.
+        For example, an asyncio task must be saved with its node even if nothing refers to it. `met`
+        has the addresses of the objects that the node already reaches.
         """
         return None
 
@@ -117,9 +119,7 @@ class Runtime:
         return shared
 
     def atomic_nodes(self, kinds: Mapping[str, type]) -> set[str]:
-        """Return the nodes for which a verdict may state that each handler call is one atomic
-        step.
-        """
+        """Return the names of the nodes whose handler calls a verdict may describe as atomic."""
         return {*kinds}
 
     def require_plain(self, kind: type, feature: str, advice: str) -> None:
@@ -138,8 +138,8 @@ class Runtime:
         return max_memory
 
     def widened(self, learned: Learned) -> Learned:
-        """Return the model's settings `learned`, changed to allow coarser clock ticks if that is
-        sound.
+        """Return the settings `learned` with coarser clock ticks allowed, or unchanged if
+        unsound.
         """
         return learned | Learned(may_widen=True)
 
@@ -156,11 +156,11 @@ PLAIN_RUNTIME = Runtime()
 
 
 class Hooks:
-    """The base class for `Runtime` hooks that need types from a package which this one cannot
-    import.
+    """The base class for extra `Runtime` hooks that other packages declare.
 
-    That package defines one subclass, with the defaults for plain nodes. A runtime inherits from
-    the subclass and marks its methods with `@override`, so that mypy notices a renamed hook.
+    These hooks need types that this package cannot import. The declaring package defines one
+    subclass, with the defaults for plain nodes. A runtime inherits from that subclass. It marks its
+    methods with `@override`, so that mypy notices a renamed hook.
     """
 
     @classmethod

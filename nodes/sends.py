@@ -12,8 +12,8 @@ from typing import Any, Final, NamedTuple
 from .support.records import record
 from .values.identity import encode_tuple, encoders, identity
 
-# IN_RANGE is a string, so it is accepted wherever a node's name is. No node has a link to that
-# name, so code need test for it only when a link lookup fails.
+# The receiver of a broadcast. It is a string, so it fits wherever a node's name does. No link has
+# this name, so test for it only after a link lookup fails.
 IN_RANGE: Final = "<IN_RANGE>"
 """The receiver of a broadcast: every other node that has `receive` and a link to the sender now."""
 
@@ -49,7 +49,7 @@ class Open:
 
     @property
     def is_idempotent(self) -> bool:
-        """Whether a repeat of this request adds nothing, once enough equal requests are pending."""
+        """Whether further copies of this request can be dropped once enough are pending."""
         return True
 
 
@@ -105,7 +105,7 @@ UNLINKED = "not linked"  # the sender has no link to the receiver, and the messa
 SENT_BACK = "sent back"  # the sender has no link, and its `returned` gets the message
 DISCARDED = "discarded"  # the link or connection has failed, and the sender has yet to notice
 UNRECEIVED = "not received"  # the link is synchronous, and the receiver has crashed
-BOUNCED = "bounced back"  # as UNRECEIVED, but the sender's `returned` gets the message
+BOUNCED = "bounced back"  # the synchronous receiver has crashed; `returned` gets the message
 UNSENT_EVENTS = (UNLINKED, SENT_BACK, DISCARDED, UNRECEIVED, BOUNCED)
 
 

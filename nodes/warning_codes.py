@@ -18,9 +18,9 @@ class Effect(Enum):
     INFORMS = auto()  # fails nothing: it is about speed, or about a result that has failed anyway
     # Fails only a hunt (runs on random networks). `check` still passes, as it always has.
     FAILS_HUNTS = auto()
-    FAILS_SUBJECT = auto()  # only the property that is its subject does not pass
+    FAILS_SUBJECT = auto()  # fails only the property that the warning is about
     FAILS = auto()  # a violation may have been missed, so nothing holds
-    # As FAILS, and even a reached goal does not count: the wrong code may have been checked.
+    # The wrong code may have been checked, so nothing passes, not even a goal that was reached.
     FAILS_GOALS = auto()
     BLOCKS = auto()  # fails, and `--accept` cannot override that
 
@@ -147,8 +147,8 @@ class CodedWarning(str):
     """
 
     code: Code
-    # A warning about several subjects has None here, so that `--accept CODE:SUBJECT` cannot hide
-    # the others.
+    # `subject` is None if a warning has several. Otherwise, accepting one subject with `--accept
+    # CODE:SUBJECT` would hide the others.
     subject: str | None
 
     def __new__(cls, code: Code, text: str, subject: str | None = None) -> Self:

@@ -2,14 +2,13 @@
 
 Stored traces use this hash, so that they can be replayed under another version.
 
-A state is saved as a *form*: nested tuples, whose parts are called *terms* (see `forms.py`). A form
-includes details of the interpreter, such as a generator's bytecode offset or the private attributes
-of a `Queue`. The hash keeps only what is known to be stable: the user's objects, scalars,
-containers and a generator's variables.
+A state is saved as a *form*: nested tuples, whose parts are called *terms* (see `forms.py`). Some
+parts depend on the interpreter, such as the private attributes of a `Queue`. The hash keeps only
+the stable parts: the user's objects, scalars, containers and a generator's variables.
 
-It also ignores which objects are shared, and the order of dicts, because a form numbers and sorts
-objects with the help of the unstable parts. Different states may therefore have the same hash, so a
-search must never use it.
+The hash also ignores which objects are shared, and the order of dicts. Their encoding depends on
+the unstable parts. Different states may therefore have the same hash, so a search must never use
+it.
 """
 
 from __future__ import annotations
@@ -49,14 +48,13 @@ from .freezing import freeze
 from .references import References
 
 MAX_DEPTH = 12  # deeper parts are left out, which also ends cycles
-# The size of the caches of digests. The states of a long trace share most entries of their
-# containers. Caching by equality is safe, since no term is a bare bool or float, which could equal
-# an int.
+# The size of each digest cache. Caching pays because the states of a long trace share most
+# container entries. Keys such as 1, 1.0 and True cannot collide, since no term is a bare bool or
+# float.
 MAX_ENTRIES = 1 << 14
 FEW_ENTRIES = 8
 entry_digest = lru_cache(MAX_ENTRIES)(digest)
-# The hash includes the values of these types, as of containers: they are the same in every Python
-# version.
+# The values of these types are the same in every Python version, so the hash includes them.
 STABLE_CONTENT = frozenset(
     {
         *(*SCALARS, bytearray, Decimal, Fraction, date, datetime, time, timedelta),
@@ -110,7 +108,8 @@ class Summarizer:
         self.form = form
         self.references = references
         self.linked: dict[tuple[int, int], Term] = {}  # by record number and remaining depth
-        self.is_as_released = True  # false once it has omitted what releases up to 0.4 included
+        # Whether the result so far matches that of releases up to 0.4, which omitted less.
+        self.is_as_released = True
         # Whether to sort tuples of classes in a library's objects. Releases up to 0.5 did not.
         self.sorts_classes = True
 

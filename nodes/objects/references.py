@@ -85,13 +85,12 @@ class DynamicClasses(Container[object], Protocol):
     """
 
     def layout(self, layout: ClassLayout, is_step_class: bool) -> ClassLayout:
-        """Extend `layout`, which says how to read an object, for a dynamic class or its
-        instances.
-        """
+        """Return `layout` adjusted for a dynamic class. A layout says how to read an object."""
 
     def first_equal(self, code: CodeType) -> CodeType:
-        """Return the first code object seen that equals `code`, so that copies of a class share
-        their generated methods' code.
+        """Return the first code object seen that equals `code`.
+
+        This lets the copies of a class share the code of their generated methods.
         """
 
 
@@ -114,7 +113,7 @@ class References:
         self.layout_of: Callable[[type], ClassLayout] = class_layout  # a runtime may set this
         self.hashes: Hashes | None = None  # likewise
         self.uncollected: Callable[[], AbstractContextManager[None]] = nullcontext  # likewise
-        # Only a network with programs has these three; see `programs/globals/`.
+        # The next three attributes are set only for asyncio programs; see `programs/globals/`.
         self.globals: Any = None
         self.property_globals: NodeGlobals | None = None
         self.step_classes: DynamicClasses | None = None
@@ -122,13 +121,13 @@ class References:
         self.image_bytes = 0
         self.local_names: set[str] = set()
         self.is_searching = False  # constants added during a search get local names
-        self._uses: Counter[str] = Counter()  # by name: how many further objects wanted it
-        # By the addresses of code and globals.
+        self._uses: Counter[str] = Counter()  # how often each name was already taken
+        # Each function's `FunctionCode`, keyed by the addresses of its code and its globals.
         self._codes: dict[tuple[int, int], FunctionCode] = {}
         self._aliases: dict[str, str] = {}  # by the name of a module of the user
         self._namespaces: dict[int, dict[str, Any]] = {}  # the globals of the user's functions
         self._indexed: set[str] = set()  # the modules that `_index` has walked
-        self._sentinel_modules: set[str] = set()  # those that `add_sentinels` has searched
+        self._sentinel_modules: set[str] = set()  # the modules searched by `add_sentinels`
         for root in roots:
             self._add_root(root)
 
@@ -165,7 +164,7 @@ class References:
             term = self.term(layout.kind)
             if self.step_classes is not None:
                 layout = self.step_classes.layout(layout, is_step_class=term is None)
-            if term is None:  # the classes that all copies of a program define share one name
+            if term is None:  # a class created at run time has one name for all its copies
                 term = REFERENCE, f"?:{kind.__qualname__}"
                 self.objects.setdefault(term[1], kind)
                 self.local_names.add(term[1])
@@ -174,7 +173,7 @@ class References:
         return self.classes[kind]
 
     def most_namesakes(self) -> int:
-        """Return the largest number of further definitions that wanted the same local name."""
+        """Return the most clashes on any one local name. Three definitions of a name give 2."""
         return max((uses for name, uses in self._uses.items() if name.startswith("?:")), default=0)
 
     def portable_path(self, dotted: str) -> str:
@@ -257,7 +256,7 @@ class References:
         """Name the sentinels, modules, definitions and code that `root` leads to."""
         walk = reachable(root)
         for path, item in walk:
-            if type(item) is object:  # a sentinel; perhaps only moves and properties use it
+            if type(item) is object:  # a sentinel, possibly unused by the nodes
                 label = path.rpartition("/")[2]
                 self.add_constant(label if label.isidentifier() else "sentinel", item)
         items = [item for _, item in walk if is_a(item, (*DEFINITIONS, ModuleType))]
@@ -290,11 +289,9 @@ class References:
         return (ENUM, self.term(kind)[1], member._value_) if type(member._value_) is int else None
 
     def _definition_term(self, item: Any) -> Term:
-        """Name a class or function that `roots` did not reach, and return its term (None for a
-        closure).
+        """Name a newly met class or function, and return its term. Return None for a closure.
 
-        Use its import name if it has one, else the name that `_index` finds in its module, else a
-        local name.
+        Prefer its import name, then a name that `_index` finds in its module, then a local name.
         """
         module, qualname = origin(item)
         name = qualname if module in self._aliases else f"{module}:{qualname}"
@@ -311,7 +308,7 @@ class References:
         return term
 
     def _index(self, module: str) -> None:
-        """Name the definitions of a library module that cannot be imported, such as lambdas."""
+        """Name a library module's definitions, including those without an import name (lambdas)."""
         # The user's modules, which are the keys of `_aliases`, were walked from the roots.
         if module in self._indexed or module in self._aliases or module not in sys.modules:
             return
@@ -341,7 +338,8 @@ class References:
         """Return the term of a definition, and register it under `name` if it is new."""
         if id(item) not in self.terms:
             if ":" in name and (owner := self._find(name)) is not None:
-                self.objects.setdefault(name, owner)  # the importable one keeps the plain name
+                # An importable object has priority for its name.
+                self.objects.setdefault(name, owner)
             self.terms[id(item)] = REFERENCE, self._register(name, item)
         return self.terms[id(item)]
 

@@ -144,8 +144,9 @@ class FormPrinter:
                 queue += [(path, part, depth + 1) for part in record[2] if type(part) is tuple]
 
     def leaves(self, path: str, term: Term, depth: int) -> Iterator[tuple[str, str]]:
-        """Yield (path, text) for each leaf of a term. A shared object that is listed under another
-        path yields one pair.
+        """Yield (path, text) for each leaf of a term.
+
+        A shared object counts as a leaf if its parts are listed under another path.
         """
         record = self.follow(term)
         if is_link(term) and self.homes.get(term[1], path) != path:
@@ -159,7 +160,7 @@ class FormPrinter:
                 yield path, f"{short_name(record[1])}(…)"
             for label, part in self.children(term):
                 yield from self.leaves(path + label, part, depth + 1)
-        # Yield any other value on one line, except a root (empty path) that is an object without
+        # Yield the value as one line. Skip it if it is the root (empty path) and an object without
         # attributes.
         elif path or not is_record(record) or record[0] != OBJECT:
             yield path, self.format(record)
@@ -234,7 +235,8 @@ class FormPrinter:
         """Return the name of a class, function or global, or the value of a frozen constant."""
         value = self.references.resolve(name)
         if issubclass(type(value), Symbolic):
-            # Hide a counter's value, or the report on ever-growing states would count it as growth.
+            # Hide a counter's value. Otherwise the report on unbounded states would list it as
+            # growing.
             return "counter"
         layout = self.references.describe(type(value))[0]
         if (

@@ -3,18 +3,15 @@
 The saved state is a *form*: nested tuples, with a numbered *record* for each object. A *term* is
 any value in a form, and a *link* is a term that refers to a record.
 
-Objects may form cycles, so an object's parts cannot always be made before the object. Yet dict
-keys, set members and the arguments of a C constructor must be complete before use. (`pickle` fails
-on a cycle through a key.) So thawing has four stages:
+Cycles make this hard. Dict keys, set members and the arguments of a C constructor must be complete
+before use, but they may refer back to their owner. (`pickle` fails on such keys.) So there are four
+stages:
 
-1. Create every instance, list, dict and set empty, so that anything may refer to it. Mark as
-   UNBUILT the objects that cannot be filled later, such as frozensets.
-2. The first pass fills the objects from last to first, which usually completes parts first. If a
-   part would require hashing a linked object or building another record, leave it out (a *gap*).
-3. The second pass refills the records that have gaps, parts first, and builds UNBUILT objects on
-   demand.
-4. In a cycle, a key may still have been incomplete when it was inserted. `rehash` refills those
-   dicts and sets until each finds all its keys.
+1. Create every instance, list, dict and set empty, so that anything may refer to it. Objects that
+   cannot be filled later, such as frozensets, are marked UNBUILT.
+2. The first pass fills the objects. It skips any part that may not be ready, leaving a *gap*.
+3. The second pass fills the gaps, and builds UNBUILT objects on demand.
+4. `rehash` repairs the dicts and sets that received a key before the key was complete.
 
 Most forms have no gaps, and need only the first pass.
 """
@@ -219,8 +216,8 @@ class Thawer:
         # An object whose adapter has no `build` starts empty, and `fill` supplies its content.
         if layout.adapter.build is None:
             return layout.base.__new__(kind)
-        # Wait until the parts are complete, except for tuples and bound methods, which merely store
-        # them.
+        # Postpone building until the object's parts are complete. Tuples and bound methods need not
+        # wait, since they only store their parts.
         if layout.base not in (tuple, MethodType) and self.must_wait(terms):
             return UNBUILT
         gaps_before = self.gaps

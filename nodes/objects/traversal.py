@@ -50,10 +50,10 @@ from .references import References
 TRUE = (BOOL, 1)  # tagged, because True == 1
 FALSE = (BOOL, 0)
 MAX_DEPTH = 16  # A value that is nested more deeply gets a record of its own.
-# The most immutable objects to write inline with `unordered`. Without a limit, a cycle of them
+# The `unordered` option writes at most this many immutable objects inline. Without a limit, a cycle
 # would be copied forever.
 MAX_COPIES = 10_000
-# In a sort key, a set of objects that is nested in more sets than this is reduced to its size.
+# How many levels of nested sets of objects a sort key describes. A deeper set gives only its size.
 MAX_KEY_NESTING = 2
 
 
@@ -317,8 +317,8 @@ class Freezer:
         return stored
 
     def attribute_names(self, attributes: dict[str, Any]) -> tuple[tuple[str, ...], bool]:
-        """Return the attribute names to store, and True unless the options omit or reorder
-        names.
+        """Return (the attribute names to store, whether the options leave the names as they
+        are).
         """
         names = tuple(attributes)
         options = self.options
@@ -329,7 +329,9 @@ class Freezer:
         return shared_names(names, options.unordered), not (options.ignore or options.unordered)
 
     def sorts_objects(self, value: Any, layout: ClassLayout) -> bool:
-        """Return whether freezing a container must sort keys that are more than atoms or tuples."""
+        """Return whether a container must be sorted and has complex keys, such as a set of
+        objects.
+        """
         is_sorted = layout.adapter.style == SET or (
             self.options.unordered and is_plain_mapping(layout)
         )
@@ -359,15 +361,17 @@ class Freezer:
         return sorted(range(len(keys)), key=ranks.__getitem__)
 
     def object_ranks(self, keys: Collection[Any]) -> list[Any]:
-        """Return each object's form as its sort key. Ties are broken by which parts the objects
-        share with others.
+        """Return a sort key for each object, based on its form.
+
+        Objects with equal forms are told apart by the parts that they share with other objects.
         """
         freezers = [self.nested() for _ in keys]
         ranks = [form_bytes(freezer.run(key)) for freezer, key in zip(freezers, keys, strict=True)]
         # Only the outermost traversal breaks ties, and only if there are any.
         if self.outer or len(set(ranks)) == len(ranks):
             return ranks
-        # Break ties by what each key shares with the members of this and the other unsorted sets.
+        # Some keys have equal forms. Compare what they share with the members of all unsorted sets,
+        # including this set.
         containers = [self.objects[number] for number in self.postponed]
         groups = [keys, *([*layout.base.__iter__(value)] for value, layout, _ in containers)]
         return [

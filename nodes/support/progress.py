@@ -1,7 +1,7 @@
-"""Count the steps of checked asyncio programs, for the watchdog that detects endless steps.
+"""Count the steps of checked asyncio programs, so that a watchdog can detect a stuck step.
 
-While the count rises, no step is stuck, so the watchdog does not sample the stack. Sampling is best
-avoided: it keeps frames alive, which may delay the program's finalizers.
+The watchdog samples the stack only if the count stops rising. Sampling keeps frames alive, which
+may delay the program's finalizers.
 """
 
 from __future__ import annotations

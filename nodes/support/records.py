@@ -124,8 +124,9 @@ def init_lines(cls: Any) -> Iterator[str]:
 
 
 def frozen_methods(cls: Any) -> dict[str, Any]:
-    """Return a `__setattr__` and a `__delattr__` that refuse changes, except to a subclass's own
-    attributes.
+    """Return the `__setattr__` and `__delattr__` that make `cls` frozen.
+
+    Attributes that a subclass adds can still be changed.
     """
     names = {member.name for member in fields(cls)}
 

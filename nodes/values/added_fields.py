@@ -8,8 +8,9 @@ from __future__ import annotations
 from dataclasses import Field, fields
 from typing import Any
 
-# The metadata of an added field. "omit_if_empty" affects only the traces of TOML scenarios, since
-# old traces of Python networks include fields with that mark. "added" extends it to networks.
+# The metadata of an added field. "omit_if_empty" omits the empty field from traces of TOML
+# scenarios, and "added" from traces of Python networks. One mark is not enough: old network traces
+# include fields marked "omit_if_empty".
 ADDED = {"omit_if_empty": True, "added": True}
 
 

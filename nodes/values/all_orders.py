@@ -46,8 +46,8 @@ def try_orders(
     if not first.widths:  # no order had to be chosen
         return Orders(results, True, set())
     enumeration = Enumeration(first)
-    # Test for a broadcast with two more orders, unless trying every order costs no more (at most
-    # two choices).
+    # Try two more orders to confirm a broadcast. With at most two choices, trying all orders is
+    # just as cheap.
     if is_broadcast and first.only_broadcasts() and len(first.widths) > 2:
         probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
         results += [probe.run(call) for probe in probes]

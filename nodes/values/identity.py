@@ -63,8 +63,8 @@ INNERMOST_HIDDEN = re.compile(b"\4[^\4\5]*\5")
 MAY_HIDE = HIDDEN.format(MUTABLE)  # marks a value that has no hidden state yet, but could gain some
 CACHE_BYTES = 1 << 23
 ENTRY_BYTES = 200  # the approximate overhead of one cached encoding
-# How often the encoding of one dict key may meet an object again before it is cut short. Seven
-# objects that all refer to each other stay below this limit.
+# The limit on repeated visits to objects while one dict key is encoded. Seven objects that all
+# refer to each other stay below it.
 MAX_REVISITS = 100_000
 SHALLOW_DEPTH = 2  # the levels of mutable objects that a shortened encoding shows
 SCALARS = (NoneType, bool, int, float, complex, str, bytes)
@@ -140,7 +140,7 @@ def _node_identity(node: Any, /) -> str:
 def mark_constant_node(node: Any) -> None:
     """Make `node_identity` distinguish this node object from its copies.
 
-    This is for a constant without `__eq__`, which the user's code may compare with other nodes.
+    Use this for a constant node without `__eq__`. The user's code may compare it by address.
     """
     if id(node) not in _constant_nodes:
         # Add only a serial: `canonical` drops it, so stored digests stay the same.
@@ -276,7 +276,7 @@ def is_same(first: Any, second: Any) -> bool:
 
 
 def is_copy(first: Any, second: Any) -> bool:
-    """Quickly test whether two values are the same state. True is certain, but False is not.
+    """Quickly test whether two values are the same state. This may miss a match.
 
     Tuples and simple dataclasses are compared part by part, which avoids encoding shared parts.
     """
@@ -536,11 +536,10 @@ def _encoder(kind: Any) -> Encoder:
 
 
 def _hidden_readers(kind: Any) -> Iterator[Reader]:
-    """Yield functions that read the state which `_usual_encoder` misses. Each returns a false value
-    if there is none.
+    """Yield functions that read the state which `_usual_encoder` misses.
 
-    `_usual_encoder` relies on iteration and pickling. A subclass may override those, and they omit
-    some state even in the standard library.
+    Each function returns a false value if nothing is hidden. `_usual_encoder` relies on iteration
+    and pickling, which may omit state, even in the standard library.
     """
     if issubclass(kind, datetime | time):
         yield attrgetter("fold")

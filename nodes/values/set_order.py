@@ -147,9 +147,7 @@ class Enumeration:
         note_sampled(self.places({Usage.UNKNOWN}))
 
     def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
-        """Return "file:line" of each loop so far that needed an order and has one of these
-        `usages`.
-        """
+        """Return "file:line" of the loops that needed a set order, filtered by `usages`."""
         return {where for each in self.schedules for where, use, _ in each.loops if use in usages}
 
     def met_equal_sets(self) -> bool:
@@ -234,8 +232,11 @@ on_forget(property_views.clear)
 def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
     """Evaluate the property `call` under different set orders, and return one result.
 
-    If only some orders give True, `seeks_true` decides. True selects True, and False selects the
-    other result. None selects the first result, and records a warning.
+    If the orders disagree, `seeks_true` chooses the result:
+
+    * True: return True.
+    * False: return a result other than True.
+    * None: return the first result, and record a warning.
     """
     first = Schedule(separates_equal=True, is_property=True)
     result = first.run(call)

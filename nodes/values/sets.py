@@ -29,7 +29,7 @@ from roamcheck.nodes.support.per_thread import PerThread
 
 from .identity import encoders, identity
 
-# In the handler of a `Node`, a set with more members is not tried in every order, but only in each
+# The largest set that a `Node`'s handler tries in every order. A larger set is tried only in each
 # rotation and in reverse.
 MAX_PERMUTED = 4
 DERIVING_METHODS = (
@@ -141,9 +141,7 @@ class ScriptedOrders(SetOrders):
         return (members[::-1] if start == len(members) else members[start:] + members[:start]), []
 
     def sampled(self) -> set[tuple[str, Usage]]:
-        """Return ("file:line", usage) for each iteration over a set too large to try every
-        order.
-        """
+        """Return ("file:line", usage) for each loop over a set larger than MAX_PERMUTED."""
         return {(place, usage) for place, usage, size in self.loops if size > MAX_PERMUTED}
 
 

@@ -57,10 +57,10 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
 def with_bursts(
     ending: Ending, question: Check | Deviations | GraphScopes | Scopes | AnyHunt, result: Result
 ) -> Ending:
-    """Add a `hunt` command to `ending` if a passing run did not reach a limit in the user's code.
+    """Suggest a `hunt` if the run passed without reaching a limit in the user's code.
 
-    An example is a window size. The hunt, which is listed first, repeats one move to exceed the
-    limit.
+    An example of such a limit is a window size. The hunt repeats one move to exceed it. Its command
+    goes first in the returned `ending`.
     """
     if not result.ok or not any(isinstance(each, PassableLimit) for each in result.unreached):
         return ending

@@ -195,9 +195,7 @@ def next_command(result: Result, target: str, question: Check | Deviations) -> C
 
 
 def is_violated_by_loss(result: Result) -> bool:
-    """Return whether to suggest `probability`: a counterexample loses a message, and that command
-    supports the model.
-    """
+    """Return whether a counterexample loses a message, and `probability` supports the model."""
     traces = (trace for name, trace in result.traces.items() if result[name].failed)
     if not any(step.action == "lose" for trace in traces for step in trace.steps):
         return False

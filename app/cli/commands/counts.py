@@ -1,7 +1,7 @@
-"""Report the statistics of a search, and what it never exercised, for `check --counts`.
+"""Report a search's statistics and coverage, for `check --counts`.
 
-That covers *moves* (actions of the environment) and *guards* (conditions in the papers'
-algorithms).
+The coverage lists the *moves* (actions of the environment) and *guards* (conditions in the bundled
+algorithms) that the search never exercised.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ def print_search_stats(stats: Stats) -> None:
         f"rate {rate:,.0f} states/s; transitions by action: "
         + ", ".join(f"{action} {n:,}" for action, n in stats.transitions_by_action.items())
     )
-    # A slot is one part of the state, such as a node or a channel. An evaluation runs a step
-    # instead of looking up its cached result.
+    # Print the number of distinct values of each slot (a part of the state, such as a node). Also
+    # print how often each step was run without a cached result.
     if stats.growth is not None:
         report.prose(
             "distinct values by slot: "

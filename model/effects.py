@@ -109,8 +109,8 @@ class StepGroup(NamedTuple):
     size: int
     step: Step  # the first step; the whole group shares its footprint, hints, cost and guards
     action: BranchingAction | None
-    # Groups with equal keys have the same cost, and the same effects for a footprint, message and
-    # values. That also holds between models that differ only in their number of steps.
+    # The cache key of the group. Groups with equal keys have the same cost, and the same effects on
+    # the same input. A key stays valid if the model is rebuilt with more steps.
     key: Hashable
     # Returns a sequence with the result of step `first + k` at position k. Steps past its end are
     # disabled. An exception that the call raises belongs to the first step. The sequence may be

@@ -183,7 +183,7 @@ class Possibility(NamedTuple):
 
     state: Form  # of the specification
     results: frozenset[tuple[Form, Form]] = frozenset()  # (client, result) of pending calls
-    abandoned: tuple[Form, ...] = ()  # sorted calls without a client, which may yet take effect
+    abandoned: tuple[Form, ...] = ()  # sorted; calls that were given up, but may yet take effect
 
     def result_of(self, client: Form) -> Form | None:
         """Return the result of the client's pending call, or None if that has had no effect yet."""

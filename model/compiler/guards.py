@@ -43,10 +43,11 @@ class NetworkGuards:
         self.notes: dict[
             CodedWarning, None
         ] = {}  # the warnings of earlier searches and other processes
-        # Facts that calls of properties have revealed:
-        # * by function label, a text that a trigger, goal or constraint returned instead of a bool;
-        # * by name, the reason of each `HoldsBut` result;
-        # * "" under the `hop_key` of each routing property that has seen a next hop.
+        # Notes that are collected while properties run. There are three kinds of entry:
+        #
+        # * a function's label -> a text that it returned where a bool was expected;
+        # * a property's name -> the reason in its `HoldsBut` result;
+        # * a routing property's `hop_key` -> "", once the property has seen a next hop.
         self.texts: dict[str, str] = {}
         self.outside: OutsideReads | None = None
         # The cache of `library_warnings`, keyed by the number of functions and places checked.

@@ -71,7 +71,8 @@ class LinkPolicy:
     reports_losses: bool = False  # a lost message is passed to its sender in the same step
     # The sender also gets back a unicast that a crash or partition drops.
     reports_drops: bool = False
-    unlimited_losses: frozenset[Channel] = frozenset()  # delivery on these is strongly fair
+    # On these channels, a message that is sent again and again is eventually delivered.
+    unlimited_losses: frozenset[Channel] = frozenset()
     has_random_losses: bool = False  # a message can be lost only when it could also be delivered
     # Unordered channels with unlimited duplicates, on which one copy of a message is enough.
     set_channels: frozenset[Channel] = frozenset()
@@ -87,7 +88,8 @@ class NodeLayout(ABC):
     objects = NO_OBJECTS
     learned = NOTHING_LEARNED
     faults: Sequence[Any] = ()  # see `faults/base.py`
-    cuts: Any = None  # a `Cuts`, if a crash may fall within a handler
+    # A `Cuts`, which models crashes in the middle of a handler. None if there are no such crashes.
+    cuts: Any = None
     lanes = 1  # how many live TCP connections two nodes can have; see `faults/tcp.py`
     connections: float = 1  # as in `Network`
     late_accepts = False  # as in `Network`
@@ -309,7 +311,10 @@ class NodeLayout(ABC):
         return message
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Return the calls that record, in a node's ghost state, that `other` left unnoticed."""
+        """Return handler calls that record at the node that `other` has left.
+
+        Only the checker sees this record. The node's protocol has not noticed yet.
+        """
         return []
 
 

@@ -1,15 +1,14 @@
 """Find every initial state that starting a network's nodes in some order can produce.
 
-Nodes start concurrently, so the order in which they are listed must not matter. No `start` handler
-sees another's effects. But their sends reach two kinds of node one after another: a receiver on a
-`synchronous` link, which delivers at once, and an *observer*, a node that monitors other nodes.
+No `start` handler sees another's effects. But the order can matter to two kinds of node: a receiver
+on a `synchronous` link, which delivers at once, and an *observer*, which monitors other nodes.
 
-Running all n! orders would be too slow. So the deliveries and observer calls that follow from one
-`start` are treated as a *thread*. The threads are interleaved, and equal states are merged. If the
-threads commute, that takes 2^n states, the fewest that can show it.
+Running all n! orders would be too slow. So the deliveries and observer calls that one `start`
+causes are treated as a *thread*. The threads are interleaved, and equal states are merged. That
+takes only 2^n states if the threads commute.
 
-The interleavings cover every order of starts, but some match no order. So they only propose orders,
-and tell when enough were tried. Each initial state comes from `StepExecution.start`.
+Some interleavings match no real order of starts. So they only suggest which orders to try, and show
+when to stop. `StepExecution.start` then runs each order.
 """
 
 from __future__ import annotations
@@ -83,9 +82,7 @@ class StartOrders:
         return self.layout.begin_step(self.slots).start([*order, *others])
 
     def other_branches(self) -> Iterator[StepExecution]:
-        """Yield an execution for each initial state that needs another order than the listed
-        one.
-        """
+        """Yield an execution for each initial state that the listed start order cannot produce."""
         if not self.shared:
             return
         beginnings = self.beginnings()
@@ -154,7 +151,9 @@ class StartOrders:
     # ---- threads ---------------------------------------------------------------------------------
 
     def beginnings(self) -> list[tuple[Interleaving, Appended]]:
-        """Return each state before the first delivery, paired with what the starts have queued."""
+        """Return each state after all `start` calls and before any delivery, with the queued
+        items.
+        """
         states = [Interleaving(self.slots, {}, {}, ())]
         for name in self.layout.nodes:
             states = [

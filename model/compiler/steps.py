@@ -171,8 +171,9 @@ class StepFactory:
         # A message's fairness class must not depend on its position ("which") in the channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
-        # Fairness forces some step of each class to happen. An unlimited loss joins the class of
-        # the message's delivery, so that a message cannot be lost forever.
+        # Steps are grouped into classes, and fairness forces some step of each class to happen. An
+        # unlimited loss shares the class of the message's delivery, so that a message cannot be
+        # lost forever.
         def fairness_class(choice: int, slots: StepContext) -> Hashable:
             detail = branching.fairness_keys(slots)[choice]
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))
@@ -263,7 +264,8 @@ class StepFactory:
         u, v = channel
         keeps_message = duplicate or self.keeps_messages(channel)
         takes_head = self.policy.is_fifo and not duplicate
-        # A reliable FIFO channel has one fairness obligation; any other has one per message.
+        # Fairness applies to a reliable FIFO channel as a whole. On other channels, it applies to
+        # each message.
         is_one_class = takes_head and channel not in self.policy.unlimited_losses
 
         def act(slots: SlotValues, item: Any) -> Sequence[Outcome | Disabled]:
@@ -272,7 +274,8 @@ class StepFactory:
             if keeps_message:
                 self.layout.on_disturbed(DUPLICATED, u, v)
             execution = self.layout.begin_step(slots)
-            # The engine dequeues only a FIFO head. Any other message is removed by an append.
+            # The engine itself dequeues only the head of a FIFO channel. To remove any other
+            # message, append a `Removal`.
             if not takes_head and not keeps_message:
                 execution.append(channel, Removal(item))
             return self.receive(

@@ -26,9 +26,8 @@ from .steps import Cost, FlippedName, SlotValues, StepFactory
 def expire(layout: NodeLayout, slots: SlotValues, node: str, timer: str) -> list[Outcome]:
     """Call the node's `timeout` handler for one timer, and return the outcomes.
 
-    Their fairness key is the timer's name, so a timer that stays active must eventually fire. Each
-    reset toggles the entry `(timer,)` in the node's `clocks`, which switches the key. So a timer
-    that is reset forever need not fire.
+    Each outcome has a key, by which fairness forces an active timer to fire eventually. The key is
+    the timer's name, but switches at each reset. So a timer that is reset forever need not fire.
     """
     key = FlippedName(timer) if (timer,) in slots[node].clocks else timer
     try:

@@ -41,9 +41,7 @@ class ProofLedger(Ledger):
 
 
 def can_grow(model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
-    """Return whether `steps`, which lead from `first` to `last`, can repeat forever as ints
-    grow.
-    """
+    """Return whether `steps`, from `first` to `last`, can repeat forever while ints grow."""
     turn = partial(take_turn, model, steps, first)
     return repeats_with_growth(first, last, turn, partial(with_sorted_channels, model))
 
@@ -126,8 +124,8 @@ def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> S
                 break
         else:
             return None
-    # Fairness was judged on the first turn. Reject the proof if two fairness classes are equal
-    # there, but differ in later turns.
+    # `duties` holds the steps' fairness classes, which were judged only on the first turn. Reject
+    # the proof if two classes are equal in that turn, but differ later.
     return state if len(duties) == len({first for _, first in duties}) else None
 
 

@@ -1,11 +1,11 @@
 """List and replace the counters in a state, so that the search can normalize their values.
 
-A counter, such as a sequence number, is a symbolic `Number`. Its *point* identifies it: a triple
-(family, level, least value), which `nodes/counters/__init__.py` explains.
+A counter, such as a sequence number, is a symbolic `Number`. It is identified by a tuple, its
+*point* (see `nodes/counters/__init__.py`).
 
-A mutable node is stored frozen, as a *form* that refers to each Number by name. To renumber the
-node, its object is rebuilt (*thawed*) while those names are bound to the new Numbers. Freezing it
-again also sorts its sets, and merges states that differ only in the order of dict entries.
+A mutable node is stored in a frozen form, which refers to each Number by name. To renumber the
+node, those names are bound to the new Numbers, and the object is rebuilt (*thawed*) and frozen
+again. Freezing also normalizes the order of its sets and dicts.
 """
 
 from __future__ import annotations

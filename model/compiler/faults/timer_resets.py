@@ -49,11 +49,10 @@ class TimerResets(Fault):
         return after.with_clocks(tuple(sorted(bits)))
 
     def is_postponement(self, execution: StepExecution, event: Event) -> bool:
-        """Return whether an event is a reset that may keep a timer from having an effect.
+        """Return whether an event postpones a running timer that has not just fired.
 
-        The timer must have been running, and must not have just fired. A reset does not count if
-        the node is unchanged and firing the timer would have done nothing. Flipping a bit for such
-        a reset would make a quiescent state look active.
+        A harmless reset does not count: the node is unchanged, and firing the timer would have done
+        nothing. Flipping the bit then would make a quiescent state look active.
         """
         node, kind, key = event  # for a timer event, `key` is (timer name,)
         if kind != "reset_timer" or (node, "timeout", key) in execution.events:

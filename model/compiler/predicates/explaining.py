@@ -51,9 +51,9 @@ def explain(
         keywords = dict(given)
         positional = [p.name for p in resolved_parameters(func) if p.kind is p.POSITIONAL_ONLY]
         condition = partial(func, *[keywords.pop(n) for n in positional if n in given], **keywords)
-        # A tracer may be watching which code runs, to repeat the call with the globals that it
-        # needs. Turn the tracer off for `reasons_against`, which runs a recompiled copy of the
-        # function. The tracer must see the real function, which is called below.
+        # Turn off any tracer while `reasons_against` runs a recompiled copy of the function. The
+        # tracer finds the globals that the call needs, so it must see the real function, which is
+        # called below.
         tracer = sys.gettrace()
         sys.settrace(None)
         described.clear()

@@ -1,15 +1,15 @@
 """Make `is` behave predictably when a user's property applies it to frozen (immutable) nodes.
 
-A state records the values of nodes, not their identity. Yet properties use `is` in two ways: `p is
-q` asks whether two nodes have the same name, and `p is IDLE` whether a node has some value. Real
-objects cannot answer both: `p is not q and p is IDLE and q is IDLE` could never be true.
+Properties use `is` in two ways. `p is q` asks whether p and q are the same node. `p is IDLE` asks
+whether p has a certain value. Ordinary objects cannot do both: if two different nodes are both
+IDLE, `p is q` would be true.
 
-So each name gets its own copy of its node. While the property runs, its bytecode is patched so that
-`is` calls `NodeCopies`. That class compares two copies by name, and a copy with any other object by
-value.
+So each node name gets its own copy of its value, and the property's bytecode is patched so that
+`is` calls `NodeCopies`. That class compares two copies by name. It compares a copy with any other
+object by value.
 
-Python's `id`, `operator.is_` and default `==` cannot be patched. If they may see a node, the
-property is evaluated on the original nodes, and again on copies only if two names share one object.
+Python's `id`, `operator.is_` and default `==` cannot be patched. A property that may apply them to
+a node runs on the original nodes. If two names share one object, it runs again on copies.
 """
 
 from __future__ import annotations

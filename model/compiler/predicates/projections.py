@@ -55,8 +55,8 @@ class NodeProjection:
         # A mutable node is stored as a snapshot, whose fields only the object layer can read.
         if is_snapshot(sample):
             return lambda node: self.objects.projected_key(node, fields)
-        # The whole node is the key if its reads are unknown, or if the property compares nodes that
-        # cannot be copied to make them distinct objects.
+        # Use the whole node as the key if the fields read are unknown. Do the same if the property
+        # compares nodes, and this node cannot be copied.
         can_copy = is_record(sample) and copy(sample) is not sample
         if fields is None or (self.reads.compares_nodes and not can_copy):
             return identity
@@ -104,7 +104,7 @@ class PropertyReads:
         is_recognized = self.is_analyzed and all(
             fields_behind(reads, kind) is not None for reads in all_reads for kind in kinds
         )
-        if is_recognized:  # then a node is compared with nothing but another node
+        if is_recognized:  # the analysis succeeded, so nodes are compared only with nodes
             compares_nodes = any(reads.compares_nodes for reads in all_reads)
             return NodeIdentity(label) if compares_nodes else None
         identity = NodeIdentity(

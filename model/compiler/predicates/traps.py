@@ -1,16 +1,15 @@
 """Fail a liveness property that would pass only because the network stays busy forever.
 
-The network is at *rest* when nothing is pending and only background timers run. Some properties
-promise something after each rest, and are vacuously true if no rest comes. For example, a
-subscriber forever repeats a request that its broker never confirms. It is then never owed an event,
-so a property about receiving events would pass.
+The network is at *rest* when nothing is pending and only background timers run. A property such as
+"after each rest, subscribers get their events" passes trivially if rest never comes. That happens
+if a subscriber forever repeats a request that its broker never confirms.
 
-Hence these properties also fail in a *trap*: a set of states from which no steps, not even the
-environment's, lead to rest. A cycle without rest does not prove a trap, since correct heartbeats
-can overlap in one schedule and pause in another.
+So these properties also fail in a *trap*: a set of states from which no steps, not even the
+environment's, lead to rest. One busy cycle is not enough, since correct heartbeats can overlap in
+one schedule and pause in another.
 
-With exact latencies, heartbeats can even overlap in every schedule. So in a timed model, a trap is
-a violation only if one node always has a non-periodic timer. Otherwise it gives a warning.
+With exact latencies, correct heartbeats can overlap in every schedule. So in a timed model, a trap
+is a violation only if one node always has a non-periodic timer. Otherwise it gives a warning.
 """
 
 from __future__ import annotations
@@ -87,7 +86,8 @@ class Traps:
 
     def is_own_fault(self, trap: Sequence[State]) -> bool:
         compiler = self.compiler
-        if compiler.net.latency is None:  # the periodic timers could have waited
+        # Without time, periodic timers cannot be forced to overlap.
+        if compiler.net.latency is None:
             return True
         has_timer = RestMove(compiler).has_timer
         slots = (compiler.slot[n] for n in compiler.nodes if compiler.has_handler(n, "timers"))

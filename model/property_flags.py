@@ -22,7 +22,7 @@ def needs_rest(func: F) -> F:
 def on_request(func: F) -> F:
     """Mark a property to be checked only if the user selects it.
 
-    Models that predate the property thus keep their exit codes.
+    A library can thus add a property without making existing models fail.
     """
     vars(func)["_on_request"] = True
     return func
@@ -37,10 +37,10 @@ def is_on_request(func: object) -> bool:
 
 
 class HoldsBut(NamedTuple):
-    """A result that passes a property, but warns that another property would fail in this state.
+    """A property's result that means "this holds, but the property `name` would fail here".
 
-    `name` is that other property, which is checked only on request. The warning thus needs no
-    second search.
+    `name` is checked only on request. This result lets the checker warn about it without a second
+    search.
     """
 
     name: str

@@ -1,8 +1,8 @@
-"""Let a kind of model say how its protocols are compared in the table of a sweep (a batch of runs).
+"""Let a model say how to judge it in a table that compares several protocols.
 
-The checker knows only that a property such as `in_order` holds. It cannot know that this pass means
-nothing if only one event is sent, or which *moves* (actions of the environment) make up a client's
-hand-over. A subclass of `Network` supplies this knowledge by inheriting from `Rubric`.
+The checker alone lacks the knowledge. For example, passing `in_order` means nothing if only one
+event is sent. The checker also cannot tell which *moves* (actions of the environment) make up a
+client's hand-over. A subclass of `Network` supplies such facts by inheriting from `Rubric`.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from .network import Network
 
-Call = tuple[str, ...]  # a function move: its name, and then its arguments
+Call = tuple[str, ...]  # a move, as the name of its function and then the arguments
 
 
 class Criterion(NamedTuple):
     word: str | None = None  # the word that the table shows for a violation, such as "lost"
-    goal: str | None = None  # a property of `sometimes`, without which a pass is vacuous
+    goal: str | None = None  # a pass counts only if this `sometimes` goal is reached
 
 
 class Workload(NamedTuple):
@@ -47,7 +47,10 @@ class Rubric:
         return ()
 
     def graph_parameters(self) -> Collection[str]:
-        """Return the parameters of the model's function that a workload's graph replaces."""
+        """Return which parameters of the model's function describe its graph.
+
+        A workload replaces them with its own graph.
+        """
         return ["graph"]
 
     def workload(self, pick: Callable[[Sequence[str]], str]) -> Workload | None:

@@ -57,7 +57,8 @@ class MessageCodec:
     """
 
     def __init__(self, known: Iterable[Any]) -> None:
-        # Each known class or constant by its name in JSON, and that name by the object's address.
+        # `by_name` maps a name in JSON to its class or constant. `names` maps the object's `id`
+        # back.
         self.by_name: dict[str, Any] = {}
         self.names: dict[int, str] = {}  # by address
         counts = Counter[str]()
@@ -89,11 +90,11 @@ class MessageCodec:
         return self.encoded_instance(value)
 
     def encode_instance(self, value: Any) -> dict[str, Any]:
-        """Encode an object by the first decomposition that rebuilds it exactly.
+        """Encode an object as its class name and parts, such as the constructor's fields.
 
-        A decomposition is a dict of parts, such as the constructor's fields. The class must be
-        known to the codec or come from one of the standard VALUE_MODULES. Its name goes under
-        "kind", or under TYPE if a part has that name.
+        Use the first set of parts that rebuilds the object exactly. The class must be known to the
+        codec or come from VALUE_MODULES. Its name goes under "kind", or under TYPE if a part is
+        called "kind".
         """
         kind = type(value)
         name = self.names.get(id(kind))

@@ -1,12 +1,11 @@
 """Track the TCP connections of a simulated or real run, by the same rules as the model checker.
 
-A `ConnectionTable` holds the model's state variables for TCP (`compiler/faults/tcp.py`), without
-messages or node states, and executes the model's steps on them. So a run numbers, limits and drops
-connections exactly as a check does. These steps call no handlers. Each returns a `Plan` of what the
-nodes and their sockets must do.
+A `ConnectionTable` runs the checker's own TCP code (`compiler/faults/tcp.py`), but holds no
+messages or node states and calls no handlers. Instead, each step returns a `Plan`, which says what
+the nodes and their sockets must do.
 
-The *driver*, which coordinates a run, has one table for all nodes. A node that runs without a
-driver has its own table, and enters in it what its sockets show of its peers.
+If a *driver* coordinates the run, it has one table for all nodes. Otherwise each node has its own
+table, and updates it from its sockets.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ class LinkCall(NamedTuple):
 
 @dataclass(slots=True)
 class Plan:
-    """What one step asks of the nodes, in the order of the fields."""
+    """What the nodes must do for one step. They do it in the order of these fields."""
 
     values: Mapping[SlotName, Any]  # the table's contents after the step
     severed: list[tuple[str, str, int, bool]] = field(default_factory=list)  # see `Planner`
@@ -156,7 +155,7 @@ class ConnectionTable:
         self.values = step.values
 
     def hang_up(self, node: str, other: str, number: int) -> None:
-        """Record that the peer has closed the node's connection, unless that has ended already."""
+        """Record that `other` has closed a connection to `node`, if it was still open."""
         for connection in self.live(node, other):
             if connection.number == number:
                 closing = [(node, connection.peer_number)]
@@ -165,7 +164,10 @@ class ConnectionTable:
     # ---- plans -----------------------------------------------------------------------------------
 
     def serve(self, node: str, unreachable: Collection[str]) -> list[Plan]:
-        """Return the plans for the node's first request; none if it has no request or must wait."""
+        """Return the alternative plans for the node's first request to open or close a connection.
+
+        The list is empty if there is no request, or it must wait.
+        """
         if not self.requests(node):
             return []
         outcomes = self.begin_step(unreachable).serve_request(node)

@@ -75,7 +75,7 @@ class Environment:
         # A string is the reason why the move is disabled.
         if isinstance(change, str) or not self.faults.allows(change, move.fault):
             return None
-        # A change of more than the environment state also depends on the nodes and links.
+        # A change that touches nodes or links is possible only if they are ready for it.
         if isinstance(change, Change) and change != Change(environment=change.environment):
             if not self.down.isdisjoint(change.required_nodes):
                 return None
@@ -109,7 +109,9 @@ class Environment:
         self.budget = self.budget if move.cost is None else move.cost(self.budget)
 
     def undo(self, move: RuntimeMove) -> None:
-        """Refund the latest occurrence of a move that a node has deferred."""
+        """Take back the latest play of `move` and refund its cost, since a node has postponed
+        it.
+        """
         history = self.history
         self.history = []
         self.budget = self.initial_budget
@@ -118,7 +120,7 @@ class Environment:
             self.record(other)
 
     def apply_change(self, change: Change) -> tuple[list[Channel], list[Channel]]:
-        """Update the links. Return those that go down, and the ends that detect it later.
+        """Apply `change` to the links. Return (failed links, ends that notice the failure later).
 
         An end is (node, peer). In `falls` the first node drops the link at once, whereas `cuts`
         fail without either end acting. `parts` close at both ends. `opens` and `meets` come up.

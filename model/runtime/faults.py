@@ -50,9 +50,9 @@ class FaultState:
 
     def __init__(self, layout: NodeLayout) -> None:
         self.net = layout.net if isinstance(layout, NetworkLayout) else None  # None: a scenario
-        # Uses so far, by the name of a budget and one of its keys.
+        # The number of faults so far, by budget name and the nodes that a limit applies to.
         self.spent = Counter[tuple[str, Names]]()
-        self.recovering = set[str]()  # the nodes that crashed under the budget
+        self.recovering = set[str]()  # the nodes that are down due to the `crashes` budget
         self.partitions: dict[str, set[Channel]] = {}  # by fault, because they heal separately
 
     @property
@@ -65,7 +65,7 @@ class FaultState:
         return not self.blocked.isdisjoint([(u, v), (v, u)])
 
     def accounts(self, effect: object, fault: str) -> dict[tuple[str, Names], float]:
-        """Return the keys in `spent` that a budgeted fault is charged to, with their limits."""
+        """Return the limits that this fault counts against, keyed like `spent`."""
         assert self.net is not None
         budget = FaultBudget(self.net, fault)
         place: Names = ()  # the affected nodes; empty for a partition

@@ -1,8 +1,8 @@
-"""Support runs in which nodes are ordinary (*live*) objects that their handlers change in place.
+"""Define the interfaces for running nodes as ordinary (*live*) objects, outside the checker.
 
-The checker works on snapshots, caches handler calls and explores every choice. A simulated or real
-run must call each handler once, and choose at random. This module has the interfaces and layouts
-for that. `model/classes/running.py` implements `LiveSnapshot`.
+The checker works on frozen copies of nodes, caches handler calls and explores every choice. A
+simulated or real run instead calls each handler once, lets it change its node in place, and chooses
+at random. `model/classes/running.py` implements `LiveSnapshot`.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ class RandomScripts:
             yield
 
     def choose(self, options: Sequence[Any], drawn: int | None = None) -> int:
-        """Return the index of the option to take: the script's, else `drawn`, else a random one."""
+        """Return the index of the option to take.
+
+        Follow the script while it lasts. After that, take `drawn` if given, or a random index.
+        """
         taken = self.taken
         if len(taken) < len(self.script):
             index = self.script[len(taken)] % len(options)
@@ -93,7 +96,7 @@ class TcpStart(StepExecution):
 
 
 class SocketLayout(NetworkCompiler):
-    """A layout without slots for faults and time, which real sockets and clocks provide."""
+    """A compiled network with no state for faults or time. Real sockets and clocks supply them."""
 
     def fault_types(self) -> tuple[()]:
         return ()
@@ -103,7 +106,7 @@ class SocketLayout(NetworkCompiler):
 
 
 class LiveLayout(SocketLayout):
-    """A layout that memoizes nothing, because a live object must see every call."""
+    """A compiled network that caches no calls, because a live object must see every call."""
 
     max_reactions = 0
 
@@ -118,5 +121,5 @@ def node_classes(layout: NodeLayout) -> set[Any]:
 
 
 def stub_names(layout: NodeLayout) -> tuple[str, ...]:
-    """Return the functions that a network's nodes replace while it is checked."""
+    """Return the names of the functions that are replaced by stubs during a check."""
     return tuple(sorted({name for kind in node_classes(layout) for name in kind.stubs}))

@@ -45,10 +45,10 @@ def empty_output() -> StepOutput:
 
 
 class LocalTcpExecution(TcpExecution):
-    """One node's part of a step over TCP, where real sockets replace the model's state variables.
+    """Executes one node's part of a step, when real TCP sockets carry the messages.
 
-    Only the variables ("ends", node, peer) remain, with the node's connections. For each message on
-    the channel (node, peer), the number of its connection is appended to ("on", node, peer).
+    Little TCP state is needed. The variable ("ends", node, peer) holds the node's connections to a
+    peer. ("on", node, peer) collects the connection number of each message sent.
     """
 
     def know(self, node: str, ends: Mapping[str, Sequence[int]]) -> None:
@@ -123,7 +123,7 @@ class NodeRunner:
         return self.commit(execution)._replace(line=line)
 
     def take_readings(self) -> dict[str, Any] | None:
-        """Return a log line of the unlogged clock values and clear them; None if there are none."""
+        """Move the clock values read so far into a log line. Return None if there are none."""
         if not self.readings:
             return None
         self.has_read_clock = True
@@ -238,9 +238,9 @@ class NodeRunner:
     def commit(self, execution: StepExecution, move_action: str = "") -> StepOutput:
         """Adopt the node's new state, and return the step's sends and log line.
 
-        `move_action` names the move that the node performs, if any. The step's appends are sorted
-        by slot: a channel (node, receiver), "back" for messages that return undelivered, and "wish"
-        for requests to open or close links.
+        `move_action` names the node's move, if any. The step's output is read from its queues.
+        (node, receiver) holds sends, "back" undelivered messages, and "wish" requests to open or
+        close links.
         """
         before, self.state = self.state, execution.values[self.name]
         has_restarted = (self.name, "restart", ()) in execution.events

@@ -26,8 +26,8 @@ class Maker(NamedTuple):
     switches: dict[str, object]  # the call's bool, int and str arguments, which may decide branches
 
 
-# The frames that created each network, innermost first. The key is the network's first class node,
-# since a copy made by `replace` has the same node.
+# The frames that created each network, innermost first. A network is keyed by the `Blueprint` of
+# its first mutable node, which copies of the network share.
 MAKERS = WeakKeyDictionary[Blueprint, dict[tuple[CodeType, int], Maker]]()
 
 

@@ -69,7 +69,8 @@ def accept_keywords(cls: Any, *hints: str, **renamed: str) -> None:
         if "selector" in keywords and "select" in keywords:
             keywords["fixed"] = SelectedFootprint(keywords.pop("selector"), keywords.pop("select"))
         current = {k: v for k, v in keywords.items() if k not in hints and k not in renamed}
-        # `dataclasses.replace` adds the current name to the caller's old one, which must win.
+        # `dataclasses.replace` may pass a field under both names. The old name is the caller's, so
+        # it wins.
         current |= {renamed[k]: v for k, v in keywords.items() if k in renamed}
         init(self, *args, **current)
 

@@ -30,7 +30,10 @@ class Passing(Enum):
 def connection_passing(
     function: Any, positional: int, event: str, depth: int = 0
 ) -> Passing | None:
-    """Return how to pass `connection` after `positional` arguments, or None if it is unwanted."""
+    """Return how to pass `connection` to `function`, or None if it takes none.
+
+    `positional` is the number of arguments that come before it.
+    """
     parameters = signature(function, follow_wrapped=False).parameters if has_code(function) else {}
     if parameter := parameters.get("connection"):
         if parameter.kind is Parameter.POSITIONAL_OR_KEYWORD:
@@ -44,7 +47,8 @@ def connection_passing(
         if (passing := connection_passing(inner, count, event, depth + 1)) is None:
             continue
         is_declared = hasattr(function, "__wrapped__")
-        # The wrapper names a `connection` itself, which may be another kind, as to a database.
+        # The wrapper has its own `connection` parameter, which may mean something else, such as a
+        # database connection.
         if names_connection(function) and not is_declared:
             return Passing.BLOCKED if has_default(inner) else None
         if not has_code(function) or (

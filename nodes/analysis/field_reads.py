@@ -27,7 +27,7 @@ class NodeReads(NamedTuple):
     """The attributes that a function and its helpers read from nodes and from `net`."""
 
     attributes: frozenset[str]
-    uncalled: frozenset[str]  # the `attributes` that are read without being called at once
+    uncalled: frozenset[str]  # the `attributes` used as `node.x` rather than `node.x()`
     net_attributes: frozenset[str]
     compares_nodes: bool  # whether two nodes are compared with `is`
 
@@ -52,11 +52,11 @@ def node_reads(function: Any, parameters: Iterable[str]) -> NodeReads | None:
 
 
 def fields_behind(reads: NodeReads, kind: Any) -> tuple[str, ...] | None:
-    """Return the attributes in `reads`, and those that its methods and properties read in turn.
+    """Return the attributes in `reads`, plus those read indirectly by methods and properties.
 
-    `kind` is the node's class. Returns None if the attributes cannot be determined: the class has
-    an attribute hook or an unknown descriptor, a method uses `self` as a whole, or a bound method
-    is used as a value.
+    `kind` is the node's class. Returns None if the analysis cannot tell. That happens if the class
+    has an attribute hook or an unknown descriptor, or if `self` or a bound method is used as a
+    value.
     """
     if hasattr(kind, "__getattr__") or isinstance(kind.__getattribute__, FunctionType):
         return None

@@ -464,7 +464,8 @@ class ImportFlow:
                 result.order = result.order or value.order
         if isinstance(node, ast.Set):
             result.order = None
-            result.is_numeric |= len(entries) == 1 and bool(result.parts)  # one item, one order
+            # A set of one has a fixed order.
+            result.is_numeric |= len(entries) == 1 and bool(result.parts)
         return result
 
     def comprehend(self, node: Comprehension, scope: Scope) -> Value:
@@ -539,8 +540,7 @@ class ImportFlow:
             # A loop of varying order is filling the collection, so its current length varies.
             if arguments[0] in self.growing:
                 return Value(content=self.loop, is_numeric=True)
-            # If `member` is set, `content` says why the collection has different members in
-            # different processes. Its length may then differ too.
+            # If a collection's members differ between processes, its length may differ too.
             content = arguments[0].content if arguments[0].member else None
             return Value(content=content, is_numeric=True)
         if name in ("os.getenv", "os.environ.get") and arguments:
@@ -614,7 +614,10 @@ class ImportFlow:
     def order_by(
         self, key: Value | None, iterable: Value, node: ast.AST, scope: Scope
     ) -> Source | None:
-        """Return why a sorted order may vary, or None. Only `key=len` is assumed to leave ties."""
+        """Return why sorting by `key` may give different orders in different processes, or None.
+
+        Tied items keep their input order. Only `key=len` is assumed to produce ties.
+        """
         if key is None:
             return None
         member, order = self.iterate(iterable, node, scope)
@@ -675,7 +678,7 @@ class ImportFlow:
             return self.mutate(owner, name, arguments, keywords, node, scope)
         if name in known.PICKING_METHODS and owner.name not in known.RANDOM_MODULES:
             if owner.shape is Shape.SET:
-                owner.real = UNKNOWN  # the real set has lost members since this call
+                owner.real = UNKNOWN  # the real set is seen only later, without the removed member
             picked = self.combine([self.in_order(owner, node, scope), *arguments])
             return marked(picked, picked.order) if picked.order else None
         return None

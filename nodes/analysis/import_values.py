@@ -110,7 +110,8 @@ class Value:
     def observe(self, real: object) -> Value:
         """Update the shape and `is_numeric` from the actual object `real`, and return `self`."""
         self.real = real
-        is_empty = type(real) in COLLECTIONS and not real  # it may have had members before
+        # An empty collection does not show whether its earlier members were numbers.
+        is_empty = type(real) in COLLECTIONS and not real
         if self.definition is None and not is_empty:
             self.is_numeric = is_numeric(real)
         if issubclass(type(real), set | frozenset):
@@ -173,7 +174,7 @@ def first(sources: Iterable[Source | None]) -> Source | None:
 
 
 def derived(values: Iterable[Value], with_objects: bool = True) -> Value:
-    """Return a value that is computed from all of `values`, in a way that is not known."""
+    """Return a `Value` for the result of an unknown computation on `values`."""
     values = [*values]
     inner = [part for value in values for part in value.inner(with_objects)]
     # A varying order within a nested value counts as varying content, since sorting the outer list

@@ -43,8 +43,7 @@ class LogCalls:
                 origins = [self.origin(*each) for each in assignments]
             elif self.origin(owner.value, scope) is this:
                 origins = [Value().observe(stored_attribute(kind, owner.attr, UNKNOWN))]
-        # An object of unknown origin, such as an argument, counts as a logger if only loggers can
-        # have this method.
+        # If the object's origin is unknown, as for an argument, decide by the method's name alone.
         return all(
             is_of_logging(each) if is_resolved(each) else method in self.methods_of_loggers_only
             for each in origins
@@ -103,7 +102,7 @@ class LogCalls:
 
 
 def is_resolved(origin: Value) -> bool:
-    """Return whether `origin` tells what kind of object it gives. A user's function does not."""
+    """Return whether `origin` reveals the object's type. A user's function could return any."""
     if origin.real is UNKNOWN or origin.real is None or hasattr(type(origin.real), "__get__"):
         is_imported = "." in origin.name and top_level(origin.name) in sys.modules
         return is_imported or is_of_logging(origin)

@@ -78,18 +78,18 @@ class NodeFlow:
 
     def __init__(self) -> None:
         self.attributes: set[str] = set()  # read from any node
-        self.uncalled: set[str] = set()  # the `attributes` that are read without being called
+        self.uncalled: set[str] = set()  # the `attributes` used as `node.x`, not `node.x()`
         self.net_attributes: set[str] = set()  # read from a property's `net` argument
         self.compares_nodes = False  # whether two nodes are compared with `is`
-        self.may_slice = False  # an unknown index was taken to select one node
+        self.may_slice = False  # whether `nodes[i]` was seen, where `i` might be a slice
         self.depth = 0  # of the calls being analyzed
         self.calls = 0  # analyzed so far
 
     def follow(self, function: Any, arguments: Stack, keywords: Variables) -> None:
         """Analyze an outermost call. Raises Escapes if its result may hold a node."""
         require_untracked(self.call(function, arguments, keywords))
-        # An unknown index was assumed to select one node. If it was a slice, the "node" is a list,
-        # so give up if a recorded attribute is also an attribute of `list`.
+        # `nodes[i]` was assumed to be one node, but is a list if `i` is a slice. So give up if any
+        # attribute that was read also exists on `list`.
         if self.may_slice and self.attributes.intersection(dir(list)):
             raise Escapes
 
@@ -231,8 +231,8 @@ class CallAnalysis:
         """Yield each instruction that may run next, with its stack."""
         op = self.ops[index]
         for entry in self.bytecode.exception_entries:
-            # In Python 3.15 a generator expression's handler also covers its return, which
-            # follows the removal of the iterator and cannot raise.
+            # Skip a handler that needs a deeper stack. In Python 3.15 one covers a generator
+            # expression's return, which cannot raise.
             if entry.start <= op.offset < entry.end and entry.depth <= len(before):
                 handler = self.position[entry.target]
                 # The interpreter unwinds, and pushes perhaps an offset and then the exception.
@@ -324,7 +324,7 @@ class CallAnalysis:
             case "CALL" | "CALL_KW":
                 names = self.keyword_names(op)
                 if op.opname == "CALL_KW":
-                    pop(stack, 1)  # the tuple of those names
+                    pop(stack, 1)  # the tuple of keyword names
                 # Below the arguments lie the callee, and either `self` or NULL.
                 operands: Stack = [s for s in pop(stack, op.argval + 2) if s is not Marker.NULL]
                 callee, *arguments = operands
@@ -372,7 +372,8 @@ class CallAnalysis:
         """Return a constant's shape. If it is a nested function's code, analyze that code now."""
         if not isinstance(value, CodeType):
             return Known(value)
-        if not Nested(value).is_comprehension:  # unseen code may call it, so it must return no node
+        # Code that is not analyzed may call this nested function, so it must not return a node.
+        if not Nested(value).is_comprehension:
             require_untracked(self.call_nested(value, [], {}))
         return Nested(value)
 

@@ -50,7 +50,7 @@ NO_EXITS = Exits(frozenset(), frozenset(), frozenset())
 
 
 class TruthyResult(ModelError):
-    """A property has returned a truthy non-bool such as 1, which cannot have meant "false"."""
+    """The error for a property that returns a truthy value such as 1 instead of True."""
 
 
 class OtherResults:
@@ -162,7 +162,7 @@ def exits(code: CodeType, helpers: frozenset[str]) -> Exits:
     results = flow.returns()
     may_succeed = closure((at for at in results if results[at] & {"True", "any"}), flow.before)
     may_assert = closure(flow.asserts, flow.before)
-    # The first instructions on each path from which neither True nor an assert can be reached.
+    # Find where a path loses its last chance to return True or reach an assert.
     given_up = {after for at in may_succeed for after in flow.after[at]} - may_succeed - may_assert
     undecided = may_succeed | closure(given_up, flow.after)
     may_be_none = {at for at in results if results[at] & {"None", "any"}}

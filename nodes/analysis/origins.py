@@ -140,7 +140,7 @@ def classify(name: str, file: object) -> Origin:
     # The base classes in `pubsub` call the user's hooks, so analyses must read them as user code.
     if f"{name}.".startswith("roamcheck.pubsub."):
         return Origin.USER
-    # Tested before the package's name, since a user's file may be named like a library.
+    # Test the path before the package's name, since a user's file may be named like a library.
     if (
         isinstance(file, str)
         and is_source_name(file)
@@ -207,7 +207,8 @@ def is_user_code(definition: Any) -> bool:
         return True
     if is_standard(definition) or is_roamcheck(definition):
         return False
-    # Anything else that names a standard module was created dynamically, as by `make_dataclass`.
+    # A class may claim a standard module without being in it. It was then created dynamically, as
+    # by `make_dataclass`, and counts as the user's.
     return name in sys.stdlib_module_names or module_origin(name) is Origin.USER
 
 

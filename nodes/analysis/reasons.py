@@ -1,8 +1,8 @@
-"""Explain why a user's condition failed, by finding the `and` operand or `all` element to blame.
+"""Explain why a user's condition failed, such as which operand of an `and` was false.
 
-Python keeps only a condition's result. So the function is compiled again from its source. In the
-copy, the expression of each `return`, `assert`, `if` and plain assignment (a *site*) is replaced by
-a call (a *probe*) to `Evaluation`.
+Python keeps only a condition's result, so an instrumented copy of the function is run. Each
+`return`, `assert`, `if` and plain assignment is a *site*. In the copy, a site's expression is
+replaced by a *probe*: a call to `Evaluation`.
 
 `Evaluation` takes apart `and`, `or`, `not`, `all`, `any`, comparisons and calls of the user's
 functions, and leaves the rest to `eval`. Each part is evaluated once, in Python's order, so
@@ -44,7 +44,7 @@ class Reason(NamedTuple):
     operands: Named
     variables: Named  # every variable in `text`, with its value
     elements: Named = ()  # the variables of the loops around it, outermost first
-    is_singled_out: bool = False  # whether it is one of several parts that could have decided
+    is_singled_out: bool = False  # whether it was picked from several parts, as in `a and b`
 
 
 class Result(NamedTuple):
@@ -285,10 +285,10 @@ class Evaluation:
         return self.of_call(tree, result, scope, ())
 
     def of_call(self, tree: ast.expr, result: Result, scope: Scope, operands: Named) -> Result:
-        """Return a call's result, blaming either the parts inside the callee or the call as a
-        whole.
+        """Return the result of the call `tree`, with the reasons to show for it.
 
-        The callee's parts are kept if it returned a bool with reasons, or singled out a part.
+        Keep the reasons from inside the called function if it returned a bool or singled out a
+        part. Otherwise the reason is the whole call.
         """
         is_condition = type(result.value) is bool and result.reasons
         if is_condition or any(reason.is_singled_out for reason in result.reasons):

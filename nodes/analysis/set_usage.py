@@ -69,9 +69,9 @@ def usage_in(frame: FrameType, members: Sequence[Any], is_property: bool) -> Usa
         return Usage.UNKNOWN
     if isinstance(usage, Usage):
         return usage
-    # A property (a condition being checked) has no side effects. So in its search loops, order
-    # decides only whether the loop gets to a member that raises an exception. That changes no
-    # verdict, unless the property catches the exception.
+    # A property (a condition being checked) has no side effects. When it searches a set, the order
+    # only decides whether it hits an exception first. That affects the verdict only if the property
+    # catches the exception.
     is_pure = is_property and not may_catch(frame)
     if isinstance(usage, Search):
         # Any string that the property itself returns means "violated", whichever member it names.
@@ -108,7 +108,7 @@ def is_outermost(frame: FrameType) -> bool:
 def returns_verdict(frame: FrameType) -> bool:
     """Return whether the checker takes this frame's result as the verdict of a property.
 
-    The checker also calls the function given to `acyclic`, but its strings are node names.
+    The function given to `acyclic` does not count: it returns node names.
     """
     caller = frame.f_back and frame.f_back.f_globals.get("__name__")
     return is_outermost(frame) and caller != "roamcheck.model.acyclic"
@@ -200,10 +200,10 @@ def is_only_displayed(frame: FrameType) -> bool:
 
 
 def has_real_loggers(frame: FrameType, kinds: tuple[type, ...]) -> bool:
-    """Return whether every apparent log call in the running statements really goes to a logger.
+    """Return whether the calls that look like logging in the running statements really log.
 
-    `kinds` selects the enclosing statements, such as `ast.For`. The syntax is classified only once,
-    but only the actual object shows whether `self.topology.info(peer)` logs.
+    `kinds` selects the enclosing statements, such as `ast.For`. The source alone cannot tell:
+    `self.topology.info(peer)` may store `peer`.
     """
     calls = apparent_logs(frame.f_code, frame.f_code.co_filename, frame.f_lasti, kinds)
     return all(is_display(call, frame) for call in calls)
@@ -321,8 +321,8 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
         # The position is that of the iterable alone, so move up to its loop or comprehension.
         if starts_loop and getattr(parent, "iter", None) is node:
             node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
-        # Classify a loop only at its start. Later, it can only have reached the set through a lazy
-        # iterator such as `chain`.
+        # Classify a loop only if it reads the set at its start. A later read means that a lazy
+        # iterator, such as `chain`, is in between.
         if starts_loop and isinstance(node, ast.For):
             return classify_loop(node, enclosing_function(node, parents))
         match node:
@@ -384,8 +384,8 @@ def uses_of_assigned(value: ast.AST, parents: Parents) -> list[ast.Name] | None:
     parts = [*ast.walk(function)]
     if any(isinstance(part, ast.Global | ast.Nonlocal | ast.ClassDef) for part in parts):
         return None
-    # After a top-level assignment, the value lasts until the variable's next top-level assignment.
-    # A closure may read it from anywhere.
+    # An assignment directly in the function's body lasts until the next such assignment. Closures
+    # anywhere in the function may read the value too.
     if statement in function.body:
         readers: list[ast.AST] = [
             p for p in parts[1:] if isinstance(p, Def | ast.Lambda | ast.GeneratorExp)
@@ -416,10 +416,10 @@ def classify(node: ast.AST, parent: ast.AST) -> Usage | Aggregate:
                 return Usage.FOLD
             if argument is node or (is_direct and comprehension is None):
                 return Aggregate(name, comprehension)
-            # Such as `max(self.quorum())`.
+            # The set comes from an expression, as in `max(self.quorum())`.
             if called_name(argument) not in ("zip", "enumerate", "islice"):
                 return Usage.FOLD
-    # Such as `sorted(map(str, members))`.
+    # The set reaches the aggregate indirectly, as in `sorted(map(str, members))`.
     if (
         called_name(node) in ("map", "filter", "list", "tuple")
         and called_name(parent) in AGGREGATES
@@ -513,7 +513,10 @@ def classify_loop(loop: ast.For, function: ast.AST) -> Usage | Search:
 
 
 def is_only_updated(name: str, loop: ast.For) -> bool:
-    """Return whether a loop mentions a variable just once, and so never sees a partial value."""
+    """Return whether `name` occurs just once in the loop, as in `total += 1`.
+
+    Nothing else in the loop then reads its intermediate values.
+    """
     return sum(isinstance(part, ast.Name) and part.id == name for part in ast.walk(loop)) == 1
 
 
@@ -523,7 +526,8 @@ def is_unread_counter(target: ast.expr, loop: ast.For, function: ast.AST) -> boo
         case ast.Attribute(ast.Name("self"), name) | ast.Subscript(
             ast.Attribute(ast.Name("self"), name), ast.Constant()
         ):
-            # A second mention may make an alias, and any other use of `self` may run a method.
+            # The counter could be read indirectly: through an alias if it is mentioned twice, or by
+            # a method if `self` is used again.
             mentions = sum(getattr(part, "attr", "") == name for part in ast.walk(function))
             acting = (each for each in loop.body if not is_logging(each))
             parts = [part for statement in acting for part in ast.walk(statement)]

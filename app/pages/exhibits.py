@@ -30,7 +30,8 @@ if TYPE_CHECKING:
 Cell = str | float | None
 Table = Sequence[Sequence[Cell]]  # the first row names the columns
 LOG = logging.getLogger("roamcheck")
-# By extension, the metadata to leave out. Dates and versions would make equal figures differ.
+# Maps each file extension to the metadata to omit. Dates and versions would make the files of equal
+# figures differ.
 FORMATS: dict[str, dict[str, None]] = {
     "svg": {"Date": None},
     "png": {"Software": None},
@@ -51,7 +52,7 @@ LATEX_SYMBOLS = {
     **{'"': r"\texttt{\char34}", "–": "--", "—": "---", "±": r"$\pm$", "\u2212": "$-$"},
     **{"ß": r"\ss{}", "ø": r"\o{}", "Ø": r"\O{}", "æ": r"\ae{}", "ł": r"\l{}", "Ł": r"\L{}"},
 }
-# By combining character: the letter of LaTeX's command for that accent.
+# Maps each Unicode combining accent to its LaTeX command.
 LATEX_ACCENTS = dict(
     zip("\u0300\u0301\u0302\u0303\u0308\u030a\u030c\u0327", "`'^~\"rvc", strict=True)
 )

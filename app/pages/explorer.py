@@ -1,14 +1,13 @@
 """Render the pages of `roamcheck explore`, in which the user steps through a model in the browser.
 
-A page shows an execution and its possible next steps. For each of these, a bounded search (the
-look-ahead) tells whether the selected property can still be violated afterwards.
+A page shows an execution and its possible next steps. A short search, the look-ahead, tells whether
+the selected property can still be violated after each next step.
 
-The URL lists the execution's steps, so the browser's history and bookmarks work. It uses permanent
-ids, since step indices can shift: if a handler turns out to have more branches, the model is
-rebuilt with more steps.
+The URL lists the steps taken, so the browser's history and bookmarks work. Steps have permanent ids
+there. Their indices can shift, since the model is rebuilt when a new branch of a handler is found.
 
-A model is *widened* if its ranges of durations were enlarged to whole clock ticks. It may then
-allow steps that the exact durations rule out.
+A *widened* model has its durations rounded outwards to whole clock ticks. It may allow steps that
+the exact durations rule out.
 """
 
 from __future__ import annotations
@@ -143,16 +142,16 @@ class Explorer:
         self.lock = Lock()  # requests arrive on several threads
         # A witness shows that a goal is reachable, so it is not a counterexample.
         self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
-        # By (action, arguments), a step's id in URLs. The ids survive a rebuild of the model.
+        # Maps a step's (action, arguments) to its id in URLs. Ids survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
-        # The inverse: the step that each number stands for.
+        # Maps each id in a URL back to its step.
         self.steps_by_id: dict[int, Step] = {}
         self.digests = digests or {}  # the hashes of the model's files when it was loaded
         # Turns a node's snapshot back into an object.
-        self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # cached; only ever read
+        self.restore = lru_cache(MAX_RESTORED_NODES)(live_node)  # callers must not modify it
         if result.failure is None:
             self.load(result.model)
-        else:  # the result's model may exclude the steps that raise
+        else:  # a handler raised, and `result.model` may lack that step, so rebuild the model
             self.builder.with_model(self.load)
 
     def load(self, model: Model) -> None:
@@ -164,7 +163,7 @@ class Explorer:
             for step in model.steps
         ]
         self.steps_by_id |= zip(self.ids, model.steps, strict=True)
-        # By property, its counterexample with the step indices of this build.
+        # Each property's counterexample, translated to the step indices of `model`.
         self.counterexamples = {name: path_in(model, trace) for name, trace in self.traces.items()}
         # The state graph, expanded on demand and shared by the look-aheads.
         self.graph = LazyGraph(self.model)
@@ -247,7 +246,7 @@ class Explorer:
         if trace.is_widened:  # the look-ahead ignores whether exact durations allow a failure
             marks = [Prospect.MIGHT_FAIL if m is Prospect.CAN_FAIL else m for m in marks]
         if trace.violation is None:
-            # Skip the options that wait several ticks, since the single tick is already counted.
+            # Count waiting only once: keep the single clock tick, and skip the longer wait.
             single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
             view = self.with_progress_headline(view, trace, selected, single_marks)
             view = self.with_earlier_violation(view, states)
@@ -304,7 +303,7 @@ class Explorer:
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
             # The step number 0 is a placeholder, which is replaced below.
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
-            if isinstance(step, TraceStep):  # skip a tick that is disabled by an event that is due
+            if isinstance(step, TraceStep):  # a clock tick is disabled while an event is due
                 step = trace.following(trace.steps[-1] if trace.steps else None, step)
                 # A clock tick is offered twice: once alone, and once repeated until something
                 # changes.
@@ -315,11 +314,9 @@ class Explorer:
                         on_impossible(f"{option.step}: {impossible.conflict}")
 
     def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
-        """Yield one combined step that repeats the clock tick `tick` until the enabled steps
-        change.
+        """Yield a step that repeats the clock tick `tick` until the set of enabled steps changes.
 
-        Its `count` is the number of ticks. Yield nothing if `tick` is no clock tick, or if one tick
-        is enough.
+        Its `count` is the number of ticks. Yield nothing for a single tick, or for any other step.
         """
         enabled = self.graph.enabled(self.graph.node_of(tick.before))
         while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
@@ -421,7 +418,7 @@ class Explorer:
         occupied = slots.queues(state)
         for step in self.model.steps:
             arguments = dict(step.arguments)
-            if arguments.keys() & {"way", "which"}:  # further branches of an earlier step
+            if arguments.keys() & {"way", "which"}:  # another branch of a step already seen
                 continue
             is_pending = (
                 step.action in ("deliver", "deliver ended")

@@ -48,8 +48,9 @@ def connection_bars(
     held: dict[tuple[str, str, int], ConnectionBar] = {}
 
     def new_bar(end: ConnectionEnd, row: int) -> ConnectionBar:
-        """Start a bar at `row`, in the nearest free column on the lifeline's side facing the
-        peer.
+        """Return a bar that starts at `row`, beside the lifeline of `end.node`.
+
+        It takes the nearest free column on the side that faces the peer.
         """
         side = 1 if lifelines[end.peer] > lifelines[end.node] else -1
         taken = {bar.x for bar in held.values()}

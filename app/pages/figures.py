@@ -265,10 +265,11 @@ def plot_rates(rates: Sequence[Row]) -> Figure:
 def plot_delivery(summary: DeliverySummary) -> Figure:
     """Return a figure of delivery rates and traffic against message loss.
 
-    Each radio (kind of loss) gets a row of plots. The first plot counts all events. The second
-    counts only *owed* events: those that met a route to their subscriber. A user's own model cannot
-    count these. If one is among several curves, the second plot shows each curve's gain over the
-    first curve instead.
+    Each kind of loss gets a row of plots. The first plot shows the delivery rate of all events. The
+    second shows it only for events that had a route to their subscriber.
+
+    For a user's own model, those routes are unknown. The second plot then shows each curve's gain
+    over the first curve, if there are several curves.
     """
     from matplotlib.figure import Figure
 
@@ -338,8 +339,8 @@ def delivery_assumptions(summary: DeliverySummary) -> list[str]:
 
     asked = summary.asked
     settings = {}
-    # The assumptions about links, for each preset ("real" or "ideal"). The bundled protocols' rows
-    # come first and fill this in; a user's model reuses their entry.
+    # Maps a preset ("real" or "ideal") to its assumptions about links. A user's model reuses the
+    # entry of a bundled protocol, whose row comes earlier.
     links: dict[str, list[str]] = {}
     for row in asked["configurations"]:
         # Describe how link failures are detected, since "real" or "ideal" tells a reader nothing.
@@ -347,7 +348,7 @@ def delivery_assumptions(summary: DeliverySummary) -> list[str]:
         notice = NOTICES[WORLDS[world]["notice"]] if world in WORLDS else None
         code = None
         if not row.get("is_model"):
-            code, heading, *links[world], _radio = assumptions(row, {})  # plot titles name it
+            code, heading, *links[world], _radio = assumptions(row, {})  # the titles name the radio
             notice = notice or heading
         texts = [code, notice, *links.get(world, ())]
         settings[protocol_name(summary, row["label"])] = [Fact(t, t) for t in texts if t]

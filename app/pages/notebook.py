@@ -33,9 +33,9 @@ def trace_html(trace: Trace) -> str:
         f"{page.settings_markup(view.setting, '')}</header>"
     )
     markers = f'<svg width="0" height="0" style="position:absolute"><defs>{MARKERS}</defs></svg>'
-    # All cells of a notebook share one document, so nest this chart's CSS under a unique id. Its
-    # arrowheads get unique ids too: shared ones would vanish when the cell that defines them is
-    # hidden. The pattern cannot match the user's text, whose quotes are escaped.
+    # All cells of a notebook share one document, so this chart's CSS and arrowheads get a unique
+    # id. Shared arrowheads would vanish if the cell that defines them were hidden. Replacing the
+    # ids cannot alter the user's text, whose quotes are escaped.
     scope = f"roamcheck-{uuid4().hex}"
     chart = markers + page.static_chart(view)
     chart = re.sub(r'<marker id="|marker-end="url\(#', rf"\g<0>{scope}", chart)

@@ -303,7 +303,7 @@ def script_data(view: TraceView) -> dict[str, object]:
         "numbers": view.step_numbers,
         "code": view.code,
         "loop": view.loop,
-        # Open at the marked row, since a long trace may end far from where it went wrong.
+        # Open the page at the highlighted row, since the mistake may lie far from the end.
         "opensAt": view.marked_row if view.folds or view.marks_clue else None,
         "order": view.order,
         "subscribers": view.subscribers,

@@ -96,10 +96,10 @@ def require_plottable(path: Path, losses: Sequence[Loss]) -> None:
 
 
 def varying_key(losses: Sequence[Loss]) -> str | None:
-    """Return which loss rate can be the plot's x axis, or None if there is none.
+    """Return which loss rate can be the plot's x axis, or None.
 
-    That rate must have a different value in each of `losses`. It is identified by the node or
-    channel to which it applies, or by "" for the general rate.
+    The rate must differ between all `losses`. The result is the name of its node or channel, or ""
+    for the general rate.
     """
     rows = [*map(rates_by_label, losses)]
     for key in (key for row in rows for key in row):

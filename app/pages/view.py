@@ -63,7 +63,7 @@ class Arrow:
     full: str
     fields: Table
     is_highlighted: bool = False  # the message carries the event that the violation concerns
-    original: int | None = None  # in a folded chart, its index among all arrows
+    original: int | None = None  # the arrow's index in the full chart, if this chart is folded
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,8 +115,8 @@ class TraceView:
     tables: tuple[Mapping[str, Table], ...]  # by node
     is_failure: bool = False
     loop: int | None = None  # the steps after this one repeat
-    # The row to highlight: the first step that a hint about the cause refers to, or else the step
-    # after which the violation is unavoidable.
+    # The row to highlight. If there is a hint about the cause, this is the hint's first step.
+    # Otherwise it is the step that makes the violation unavoidable.
     marked_row: int | None = None
     clues: tuple[Clue, ...] = ()
     missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets

@@ -77,11 +77,11 @@ def adapt_model(model: Model) -> Model:
 
 
 def adapt_step(model: Model, step: Step) -> Step:
-    """Return a copy of `step` whose old `react` function is wrapped as a current action.
+    """Return a copy of `step` with its old `react` function adapted to the current interface.
 
-    `react` returns an `Effect`, whereas an action writes to its context. A step must declare its
-    footprint: the slots (parts of the state) that it reads and writes. A `SelectedFootprint`
-    depends on the state, so such a step is declared to read every slot.
+    `react` returns its changes as an `Effect`, whereas a current step writes them to a context. A
+    step must also declare which slots (parts of the state) it reads. If that depends on the state,
+    the copy declares all slots.
     """
     footprint: object = step.footprint
     step = replace(step, cost=None)  # `cost` was only a hint in release 0.1

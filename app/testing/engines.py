@@ -101,7 +101,7 @@ def warn_about_options(config: pytest.Config, question: LocalQuestion) -> None:
     for text in question.asked.warnings:
         warn(f"roamcheck: {text}", stacklevel=2)
     for name in question.asked.unused_defaults:
-        if name not in ("engine", "accept"):  # these two are meant to apply only where they can
+        if name not in ("engine", "accept"):  # these flags need not apply to every test
             note_once(config, f"{suite_flag(name)} has no effect on {question.subject}")
 
 

@@ -24,8 +24,8 @@ def add_traces(
         notes = getattr(error, "__notes__", [])
         for trace in error.roamcheck_traces:
             try:
-                # Hypothesis may have noted a drawn scenario as TOML (a `ScenarioNote`). Add the
-                # options with which the scenario was checked.
+                # A note on the error may show, as TOML, a scenario that Hypothesis generated. Add
+                # the check's options to that note.
                 notes[:] = [
                     note.as_checked(trace.system) if hasattr(note, "as_checked") else note
                     for note in notes

@@ -44,8 +44,9 @@ class Checker:
 
     def _expect_use(self, assertions: ModelAssertions | LogAssertions) -> None:
         if isinstance(self._owner, pytest.Config) and (running := self._owner.stash[RUNNING]):
-            # A model that is never asserted on fails the test. But Hypothesis's `assume` may end an
-            # example before its assertion, so there one used model per calling line is enough.
+            # Record the model, so that the test fails if it asserts nothing about it. Hypothesis's
+            # `assume` may skip some examples' assertions. So under Hypothesis, one assertion is
+            # enough for all models that the same line creates.
             key = current_line(running.item) if is_hypothesis_example() else assertions
             if key not in running.created or not running.created[key].is_used:
                 running.created[key] = assertions

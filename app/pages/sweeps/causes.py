@@ -52,7 +52,7 @@ class Traces:
     texts: Mapping[str, str]  # the content of each trace file, by `trace_name`
     model: str | None = None  # the user's model file; its traces cannot be drawn without it
     on_progress: Callable[[str], None] = lambda _: None
-    # If the sweep has several models: the file to load, by the "place" column of a cause.
+    # In a sweep of several models, maps a cause's "place" column to its model's file.
     targets: Mapping[str, str] = field(default_factory=dict)
     drawn: int = 0
     obstacles: list[str] = field(default_factory=list)  # why traces were not replayed
@@ -112,10 +112,9 @@ def replay_hint(cause: Row) -> str:
 
 
 def failure_text(cause: Row) -> str:
-    """Return a sentence that names the violated property and quotes the failed condition.
+    """Return a sentence that names the violated property and quotes the failed condition's label.
 
-    The condition's label cannot be worked into the sentence, since some labels state what should
-    hold and others what went wrong.
+    The label is only quoted, since it may state either what should hold or what went wrong.
     """
     return f'Violates the property "{cause["property"]}" (label: "{cause["conjunct"]}")'
 
@@ -210,7 +209,7 @@ def recorded_steps(cause: Row, text: str) -> str:
 
 
 def pseudocode(cause: Row) -> str:
-    """Return as HTML our Python code for the lines of the paper that a cause's trace runs."""
+    """Return HTML that quotes the pseudocode which the cause's trace runs, in its Python form."""
     cited = parse_citations(cause.get("cause_lines") or ())
     if not cited:
         return ""

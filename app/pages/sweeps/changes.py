@@ -16,7 +16,7 @@ from roamcheck.checker.sweeps.report.overview import Row
 
 from .causes import Traces, replay_hint
 
-MAX_DRAWN_CHARACTERS = 1_000_000  # for the broken configurations, and again for the fixed ones
+MAX_DRAWN_CHARACTERS = 1_000_000  # of drawn traces; broken and fixed each get this much
 
 
 class ChangeRows:

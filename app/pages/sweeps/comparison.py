@@ -90,7 +90,7 @@ def drawn(change: Change) -> str:
     except FileError as error:
         return note(str(error))
     variant = dict(pairwise(change.replay)).get("--protocol")
-    # `drawing` takes a row of a sweep, in which a variant's name has the form base+variant.
+    # Imitate a sweep's row for `drawing`. A "+" in the name marks a user-modified protocol.
     row = {"protocol": "+" if variant else "", "trace": None}
     row |= dict.fromkeys(("property", "conjunct"), change.property)
     sentence, body = drawing(row, text, variant, obstacles=[])

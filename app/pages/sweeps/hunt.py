@@ -74,13 +74,13 @@ def render_hunt(location: str, summary: HuntSummary, traces: Traces) -> str:
 def is_one_subject(summary: HuntSummary) -> bool:
     """Return whether the result's first sentence can serve as the headline of the whole page.
 
-    It can if the report is about one model, or about one variant and its base protocol.
+    The report must be about one model, or about one modified protocol and its original.
     """
     hunts = summary.hunts
     if len(hunts) == 2:
         return any(hunt["comparison"] for hunt in hunts) and not summary.errors
-    # A variant is a modified protocol. Its sentence may be "is not shown to break anything", which
-    # as a headline would hide the failures that it shares with its base protocol.
+    # A modified protocol may have only failures that its original has too. Its sentence, "is not
+    # shown to break anything", would then be a misleading headline.
     is_compared = any(hunt_overview.comparison_sentences(summary))
     return len(hunts) == 1 and (not is_compared or any(hunt_overview.blamed(summary.causes, "own")))
 
@@ -130,9 +130,9 @@ def cause_item(cause: Row, extent: str, traces: Traces, is_open: bool) -> str:
 
 
 def example(cause: Row, traces: Traces) -> Iterator[str]:
-    """Yield the HTML of a cause's description and example trace, or why no trace is drawn.
+    """Yield HTML that describes a cause and draws its example trace, or says why it cannot.
 
-    Notes first explain the cause's `readings`: its interpretations of ambiguities in the papers.
+    If the cause depends on how an ambiguous paper is read, a note on the ambiguity comes first.
     """
     names = [setting.partition("=")[0] for setting in cause["readings"]]
     for reading in READINGS:

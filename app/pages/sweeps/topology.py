@@ -126,7 +126,7 @@ def routes(topology: Topology, subscriber: str, places: Places, width: float) ->
         correct |= nearer
     for b, z in next_hops(topology, subscriber):
         if z in places and z != b:
-            # Where the subscriber cannot be reached, no hop is better than another.
+            # Mark a hop as wrong only if its broker has a path to the subscriber.
             css_class = "" if correct.get(b, z) == z else ' class="wrong"'
             yield f"<g{css_class}>{arrow(places[b], places[z], width)}</g>"
 

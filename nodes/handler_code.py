@@ -1,11 +1,11 @@
 """Find the user's functions that handlers can call, for the report of lines that never ran.
 
-The search goes by name. A method counts if code that was already found mentions its name, and if
-its class is a node's class or is mentioned too. This is only an estimate, and no verdict depends on
-it: a missed function is just left out of the report.
+The search starts at the handlers, and follows the names that they mention. A method is found if its
+name is mentioned, and its class is either mentioned or a node's class. This is only an estimate,
+and no verdict depends on it.
 
-The purity guards' `Scan` cannot serve here. It must never miss code, so it takes every method of
-every class that it meets.
+The `Scan` in `guards/reachability.py` would find too much: it takes every method of every class
+that it meets.
 """
 
 from __future__ import annotations
@@ -195,8 +195,8 @@ class CallSearch:
         }
         self.functions: dict[int, HandlerFunction] = {}  # by the address of their code
         self.names: set[str] = set()
-        # For each module, the names used by the functions that mention the module. Only these are
-        # looked up in it, so that `self.runs` elsewhere is not mistaken for `util.runs`.
+        # The names to look up in each module. They come only from functions that mention the
+        # module, so that `self.runs` elsewhere is not mistaken for `util.runs`.
         self.module_names: defaultdict[str, set[str]] = defaultdict(set)
         self.prefixes: set[str] = set()  # as in `getattr(self, "on_" + kind)`
         self.owners: list[type | ModuleType] = []
@@ -215,7 +215,10 @@ class CallSearch:
         return self.is_users(kind.__module__, module_origin(kind.__module__))
 
     def named_members(self, owner: type | ModuleType) -> Iterator[object]:
-        """Yield the members of `owner` that the code found so far names, unless overridden."""
+        """Yield the members of `owner` whose names occur in the code found so far.
+
+        Overridden members are skipped.
+        """
         scopes = filter(self.is_users_class, owner.__mro__) if isinstance(owner, type) else [owner]
         members = {name: v for scope in reversed([*scopes]) for name, v in vars(scope).items()}
         names = self.names if isinstance(owner, type) else self.module_names[owner.__name__]

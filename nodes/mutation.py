@@ -1,7 +1,8 @@
-"""Give helper code access to the purity checks (guards) of the user's function that is running.
+"""Let any part of the checker send a warning about the user's function that is now running.
 
-While a guarded function runs, such as an immutable node's handler, `ACTIVE` holds its guards. So
-the guards need not be passed down as an argument.
+The user's functions, such as an immutable node's handlers, run under *guards*, which check that
+they are pure. `ACTIVE` holds the guards of the running call, so they need not be passed down as an
+argument.
 """
 
 from __future__ import annotations

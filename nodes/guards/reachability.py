@@ -72,8 +72,7 @@ WRAPPERS: dict[type, tuple[str, ...]] = {
     CodeType: (),
     io.TextIOWrapper: (),
 }
-# Attributes through which a standard wrapper, such as `singledispatch`, or the checker's own, may
-# hold functions under test.
+# The attributes in which a wrapper, such as `singledispatch`, may hold functions under test.
 HELD_FUNCTIONS = ("__wrapped__", "registry", "acyclic_parts")
 # Immutable types whose instances classes often hold. They are skipped, since watching them would
 # need the slow pickle protocol.
@@ -197,8 +196,7 @@ class Scan:
                 return
             self.sealed_paths += f"{path}.", f"{path}["
             self.sealed_objects[path] = value
-        # Treat the checker's own subclasses of `set` as sets: nodes restored from a state hold
-        # those.
+        # Nodes restored from a state hold the checker's subclasses of `set`. Treat them as sets.
         if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
             # Calls of the `random` module's generator are refused separately, by the profile hook.
             if value is GLOBAL_RANDOM or not has_watchable_state(kind):
@@ -287,7 +285,7 @@ class Scan:
             self.queue.extend(("", module) for module in imported_modules(code, namespace))
 
     def visit_module(self, module: ModuleType) -> None:
-        """Add those globals of a module under test that any scanned code names as attributes."""
+        """Watch the globals of a module under test that scanned code may use as `module.name`."""
         origin = origin_of(vars(module))
         if origin.is_checked and not self.stops_at(vars(module).get("__name__")):
             self.modules.append(module)
@@ -313,8 +311,8 @@ class Scan:
     def may_appear(self, name: str, namespace: dict[str, Any]) -> bool:
         """Return whether an assignment or a module's `__getattr__` may create the global `name`.
 
-        Only such missing names are watched in the user's modules. Watching every name in every
-        module would take minutes for a large project.
+        A global that does not exist yet is watched only if it may appear. Watching every name in
+        every module would take minutes for a large project.
         """
         return self.attributes[name] or "__getattr__" in namespace
 
@@ -370,11 +368,11 @@ class Checkpoint:
         return [code for code, _ in islice(self.scan.code.values(), self.code, None)]
 
     def can_restore(self) -> bool:
-        """Return whether the scan has found no new source code or names since the checkpoint.
+        """Return whether the scan may forget what it has found since the checkpoint.
 
-        Otherwise nothing may be forgotten: code and names must be kept, and may lead to any of the
-        new objects. A model has only finitely many of them, so this happens finitely often.
-        Generated code does not count, since `@dataclass` generates more on every run.
+        It may not if it has found new source code or names. Those must be kept, and may lead to any
+        of the new objects. A model's source is finite, so the refusals end. Generated code is
+        ignored, since `@dataclass` generates more on every run.
         """
         has_source = any(not code.co_filename.startswith("<") for code in self.new_code())
         return not has_source and self.names == self.count_names()
@@ -402,7 +400,7 @@ def package_of(value: Any) -> str:
 
 
 def is_sealed(module: object, packages: Collection[str]) -> bool:
-    """Return whether a module is a library's and is in `packages`. A user's module never is."""
+    """Return whether a module belongs to a library in `packages`. User code is never sealed."""
     return top_level(str(module)) in packages and module_origin(module) is Origin.LIBRARY
 
 

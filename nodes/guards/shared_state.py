@@ -62,8 +62,8 @@ class SharedState:
         self.harmless = tuple(harmless)
         self.references = references
         kinds = [*kinds]
-        # Scan large libraries lazily only if there are no `references`. A constant that a class
-        # node may hold must be registered before the node is first stored as a state.
+        # With `references`, scan even large libraries up front. A node may hold one of their
+        # constants, which must be registered before the node is first stored.
         lazy_beyond = kinds if references is None else None
         self.scan = Scan(self.is_harmless, sealed=sealed, lazy_beyond=lazy_beyond)
         self.checkpoint: Checkpoint | None = None  # see `forget_inputs`
@@ -90,7 +90,10 @@ class SharedState:
             self.update()
 
     def forget_inputs(self) -> list[CodeType]:
-        """Stop watching the values given to `add` since the last call. Return the dropped code."""
+        """Stop watching the values added since the previous `forget_inputs`, if that is safe.
+
+        Return the code objects that were dropped with them.
+        """
         scan = self.scan
         checkpoint = self.checkpoint
         if checkpoint is None or not checkpoint.can_restore():
@@ -134,7 +137,7 @@ class SharedState:
                         self.add_result(Cache(path, cache), result)
 
     def warnings(self, executed: Iterable[CodeType]) -> Iterable[CodedWarning]:
-        """Return a runtime's own warnings about the globals, given the code that has run."""
+        """Return extra warnings about the globals. `executed` is the code that has run."""
         return ()
 
     def add_result(self, cache: Cache, result: object) -> None:
@@ -152,10 +155,10 @@ class SharedState:
         self.results.watches.clear()
 
     def add_roots(self, roots: Iterable[object]) -> None:
-        """Watch the network's arguments and messages, and note the globals that name their parts.
+        """Watch the network's arguments and messages, and record which globals refer to them.
 
-        A callable root is a property (a condition to check). It may keep state of its own, so it is
-        not watched, and is scanned only for the names of variables.
+        A callable root is a property (a condition to check). Properties may keep state, so they are
+        not watched. They are scanned only to find the names of variables.
         """
         roots = [*roots]
         properties = Scan(self.is_harmless, sealed=self.scan.sealed, lazy_beyond=roots)
@@ -221,7 +224,7 @@ class SharedState:
         """Choose the watches to compare after every call, and the interval for all the others."""
         self.frequent: list[Watch] = []  # compared after every call
         self.deferred: list[Watch] = []  # at intervals
-        self.inert: list[Watch] = []  # only before a verdict
+        self.inert: list[Watch] = []  # compared only before a verdict
         self.budget = COST_PER_CALL
         self.deferred_cost = 0
         for watch in self.by_priority():
@@ -343,7 +346,7 @@ def is_value(result: Any) -> bool:
 
 
 def is_boilerplate(watch: Watch) -> bool:
-    """Return whether a watch covers a part of a definition that programs hardly ever assign to."""
+    """Return whether a watch's target hardly ever changes, like a function without attributes."""
     target = watch.target
     # A closure variable that holds a function, as in a decorator. `recorded` is (its value,).
     if type(target) is CellType:

@@ -62,8 +62,8 @@ class Stubs:
         # Each stubbed standard-library function and its replacement, by the function's address.
         self.standard: dict[int, tuple[Any, Any]] = {}
         self.searched: set[str] = set()  # the modules searched for aliases of those functions
-        # For each function that the user has stubbed, by address: the stub's code, and the function
-        # that the stub gets if it calls the original.
+        # Maps the address of each function that the user has stubbed to (the stub's code, the
+        # function to run when the stub calls the original).
         self.wrapped: dict[int, tuple[CodeType, Any]] = {}
         self.add({**kind.__runtime__.stubs, **kind.stubs} if only is None else only)
 
@@ -150,8 +150,9 @@ class Stubs:
             )
 
     def idle_namesakes(self, function: str) -> list[str]:
-        """Return the user's stubs that have never run, and whose last name is that of
-        `function`.
+        """Return the names of the user's unused stubs that end like `function`.
+
+        For example, "mylib.sleep" ends like "time.sleep".
         """
         ending = f".{function.rpartition('.')[2]}"
         return [
@@ -193,9 +194,9 @@ def code_of(stub: Callable[..., Any]) -> CodeType | None:
 def is_only_read_by(stub: CodeType, alias: str, namespace: dict[str, Any]) -> bool:
     """Return whether only the stub reads the global `alias`, as for `real_sleep = asyncio.sleep`.
 
-    Such an alias is left unpatched, so that the stub can call the original. Forwarding that call
-    through `dispatcher` would not do: the purity guards judge a call by its caller, and would take
-    a read of the real clock for the checker's own.
+    Such an alias is left unpatched, so that the stub calls the original directly. If the call went
+    through `dispatcher`, it would seem to come from the checker. The purity checks would then miss
+    a read of the real clock.
     """
     if namespace.get("__file__") != stub.co_filename:
         return False

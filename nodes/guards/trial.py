@@ -26,8 +26,8 @@ FIRST_RECORDS = 1_000
 RECORD_INTERVAL = 256
 MAX_RECORDS = 2_000
 # The objects that handlers have changed in any check of this process, as {address: (name, reference
-# that keeps the address valid)}. Later checks need this: a table that is already filled may never
-# change again, although results depend on it.
+# to the object)}. A later check may not see them change: a memo table may already be full, and
+# still affect results.
 EVER_CHANGED: dict[int, tuple[str, object]] = {}
 
 
@@ -53,8 +53,8 @@ class Trial:
 
     def __init__(self) -> None:
         self.causes: dict[str, str] = {}  # each reason, by the name to list in `harmless`
-        # The advice to give for causes that are clocks. Suggesting `harmless` could hide a wrong
-        # verdict.
+        # The advice to show for each clock that was read. The usual advice, to list the cause in
+        # `harmless`, could hide a wrong verdict.
         self.advice: dict[str, str] = {}
         self.changed: list[Watch] = []  # changed objects; `recorded` is the original
         # The watches of changed modules, classes and objects. Each may have several changed
@@ -80,8 +80,8 @@ class Trial:
     def first_failure(self, trials: Collection[Trial]) -> Record | None:
         """Repeat the recorded calls, and return the first whose result differs, or None.
 
-        `trials` are this trial and those of the model's other code, whose changes this code may
-        read.
+        `trials` are all of the model's trials. They are needed because this code may read what
+        other code has changed.
         """
         changed = [watch for trial in trials for watch in trial.changed]
         progress = self.calls, len(self.causes), len(changed)
@@ -118,7 +118,7 @@ class Trial:
 
 
 def remember_change(name: str, owner: object) -> None:
-    """Note for later checks that a handler has changed `owner`, which `harmless` calls `name`."""
+    """Record for later checks that a handler has changed the object `owner`, known as `name`."""
     address = id(owner)
     try:
         EVER_CHANGED[address] = name, weakref.ref(owner, lambda _: EVER_CHANGED.pop(address, None))

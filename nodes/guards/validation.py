@@ -51,7 +51,7 @@ def node_class_findings(
     if isabstract(kind):
         yield LintProblem(f"{name} is an abstract class")
     defined = {event for event in HANDLERS if has_method(kind, event)}
-    # `restart`, and `act` without `actions`, are no handlers. A class may use them as it likes.
+    # `restart` is not a handler of a `Node`. Nor is `act`, unless the class also has `actions`.
     if "restart" in defined:
         defined.remove("restart")
         is_dead = "restart" not in mentions
@@ -76,7 +76,11 @@ def node_class_findings(
 
 
 def hidden_declarations(kind: type[Node]) -> Iterator[LintProblem]:
-    """Warn of each setting of a base class that `Node` hides, and of a method called `name`."""
+    """Warn of each declaration that `Node` hides.
+
+    In `class A(Node, Mixin)`, `Node` hides the settings of `Mixin`. A node's name also hides a
+    method called `name`.
+    """
     for base in kind.__mro__[kind.__mro__.index(Node) + 1 :]:
         for setting in SETTINGS:
             value = vars(base).get(setting)
@@ -148,8 +152,8 @@ def node_findings(node: Node, original: type[Node], mentions: Mentions) -> Itera
         )
     stored = attributes(node)
     yield from misspelled_settings(kind, stored, mentions)
-    # Warn if the node's name hides a class attribute `name`. Exempt an empty string, which is a
-    # placeholder for type checkers, and a dataclass field's default, which is meant to be replaced.
+    # Warn if the node's name hides a class attribute `name`. Allow "", which is a placeholder for
+    # type checkers. Allow a dataclass field's default too, since it is meant to be replaced.
     declared = getattr(kind, "name", "")
     is_hidden = isinstance(declared, str) and declared not in ("", stored.get("name"))
     if is_hidden and "name" not in getattr(kind, "__dataclass_fields__", ()) and "name" in mentions:

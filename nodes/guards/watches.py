@@ -92,7 +92,7 @@ def is_same(old: Any, new: Any) -> bool:
 
 
 def is_stand_in(value: object) -> bool:
-    """Return whether a value is a method that a runtime patches into a class during one step."""
+    """Return whether a value is a method that the checker has temporarily patched into a class."""
     return type(value) is FunctionType and value.__module__ in STAND_IN_MODULES
 
 
@@ -200,8 +200,9 @@ class CellWatch(Watch):
 
 
 class Items(NamedTuple):
-    """An attribute dict and its recorded items, for native code that cannot fetch the dict
-    itself.
+    """An object's attribute dict and its recorded items, for native code to compare.
+
+    It is used where native code cannot get the dict from the object.
     """
 
     target: dict[str, Any]
@@ -296,7 +297,7 @@ class GlobalsWatch(AttributeWatch):
         return {name: namespace.get(name, UNSET) for name in self.names}
 
     def add(self, name: str) -> None:
-        """Watch one more global, without recording the others anew, which would hide a change."""
+        """Watch one more global. The others keep their recorded values, so no change is hidden."""
         half = len(self.names)
         value = self.target.get(name, UNSET)
         self.recorded = (*self.recorded[:half], name, *self.recorded[half:], value)
@@ -320,7 +321,7 @@ class GlobalsWatch(AttributeWatch):
 
 
 def touched(watches: Iterable[Watch]) -> list[Watch]:
-    """Return the watches whose members are not all the recorded objects."""
+    """Return the watches in which a member has been added, removed or replaced."""
     if native.is_built():
         return extension.touched_watches(watches, UNSET)
     return [watch for watch in watches if not watch.is_untouched()]
@@ -419,7 +420,7 @@ def first(values: tuple[object, ...]) -> object:
 
 
 def hidden(_: object) -> None:
-    """Return None, as the `show` function for contents that would mean nothing to the user."""
+    """Show nothing. This is a watch's `show` function if its contents would confuse the user."""
 
 
 def watches_for(path: str, value: Any) -> Iterator[Watch]:

@@ -82,7 +82,7 @@ class Constants:
         self.known: dict[ast.AST, list[Any]] = {}
         self.returns: dict[str, list[Expression]] = defaultdict(list)  # by the function's name
         self.properties: set[str] = set()
-        # The names of the dataclass fields that each default factory fills, by its code's address.
+        # Maps the address of each default factory's code to the dataclass fields that it fills.
         self.filled = {
             id(getattr(field.default_factory, "__code__", None)): name
             for kind in self.objects
@@ -121,7 +121,10 @@ class Constants:
         return sorted({number for number in numbers if number is not None})[:MAX_VALUES]
 
     def results(self, tree: ast.AST) -> Sequence[Expression]:
-        """Return the `return` expressions of the user's function or property that `tree` uses."""
+        """Return what the function called by `tree` may return, as expressions.
+
+        Reading a property counts as a call. Only the user's functions are known.
+        """
         if isinstance(tree, ast.Call):
             return self.returns.get(last_name(tree.func), ())
         is_property = isinstance(tree, ast.Attribute) and tree.attr in self.properties
@@ -203,7 +206,10 @@ class Constants:
         return fields(self.roots, name) or fields([*settings], name) or fields([*classes], name)
 
     def sources(self, name: str, function: Function) -> list[Expression]:
-        """Return the expressions that assignments, callers or a closure give a local variable."""
+        """Return the expressions from which the local variable `name` may get its value.
+
+        They come from assignments, from callers' arguments, or from a closure.
+        """
         code = function.code
         live = self.live.get(id(code))
         found = [*self.variables[function, name]]
@@ -286,8 +292,8 @@ def assignments(tree: ast.AST, function: Function) -> Iterator[tuple[ast.AST, as
 def unpacked(target: ast.expr, value: ast.expr) -> Iterator[tuple[ast.AST, ast.AST]]:
     """Yield (target, value) for each simple target of an assignment, unpacking tuples.
 
-    If a target gets only a part of the value, or is a container that gets it as an item, the value
-    is wrapped in `ast.Starred`, which never counts as constant.
+    In `a, b = f()` or `a[i] = 8`, `a` does not equal the value. The value is then wrapped in
+    `ast.Starred`, which never counts as constant.
     """
     match target, value:
         case ast.Tuple(targets), ast.Tuple(values) if len(targets) == len(values):

@@ -1,11 +1,11 @@
 """Measure whether the nodes in a check come near the limits in their code, such as a window size.
 
-A check that passes names the limits that no state came near, since the code behind them is
-untested.
+If a queue never gets near its limit, the code for a full queue is untested. A check that passes
+lists such limits.
 
 Tracing each comparison would slow every step. So for `len(self.queue) < 64`, we measure `queue` in
-the nodes instead. In doubt a limit counts as near, so that no report is false. A large limit whose
-attributes are unknown is reported too, but only as uncertain.
+the nodes instead. In doubt a limit counts as near, so that no report is false. If we cannot tell
+what to measure for a large limit, it is listed as uncertain.
 """
 
 from __future__ import annotations
@@ -75,9 +75,9 @@ class Gauge:
                     total += max(progress(part, limit) for part in parts)
                 else:
                     self.misses[key] += 1
-            # One below the limit counts as near, since the step that reaches a limit may wrap the
-            # number or send the batch. If one step can add much (`is_budget`), half counts: a third
-            # message of 600 bytes exceeds a limit of 1,400.
+            # One below the limit counts as near, since the step that reaches it may also reset the
+            # count. If one step can add a lot (`is_budget`), half the limit is near. For example,
+            # two messages of 600 bytes are one step from exceeding 1,400.
             if total >= (limit.value // 2 if limit.is_budget else limit.value - 1):
                 self.near.add(index)
 
@@ -85,8 +85,9 @@ class Gauge:
         return [("limit", str(n), "near" if n in self.near else "far") for n in sorted(self.seen)]
 
     def merge(self, index: str, distance: str) -> None:
-        """Record another gauge's observation: limit number `index` was measured, and perhaps
-        "near".
+        """Record that another gauge has measured limit number `index`.
+
+        `distance` is "near" if a node came near that limit.
         """
         self.seen.add(int(index))
         if distance == "near":
@@ -106,7 +107,7 @@ class Gauge:
 
 
 def is_suspect(limit: Limit) -> bool:
-    """Return whether to report a limit whose attributes are unknown: a large, plausible one."""
+    """Return whether a limit is large and plausible enough to report without a measurement."""
     return limit.value >= LARGE and not limit.is_unrelated
 
 

@@ -17,8 +17,8 @@ from roamcheck.nodes.support.inspection import is_a
 from .gauge import CONTAINERS, attributes, members
 
 DEPTH = 5  # the levels of nesting to measure, enough for a client's table of session queues
-# A container with more members is treated as a log or a cache. The numbers in it keep rising even
-# when it is full, so only lengths are measured there.
+# A container with more members than this is treated as a log or a cache. Only lengths are measured
+# in it, since its numbers keep rising even when it is full.
 MAX_RECORD = 32
 # Identifies one measured size: an attribute's name, the index of the node among those with that
 # attribute, and the indices and names that lead into the value.
@@ -31,14 +31,15 @@ class Growth:
     def __init__(self) -> None:
         self.ranges: dict[Path, tuple[int, int]] = {}  # the least and the greatest size so far
         self.fallen: set[Path] = set()  # the sizes that have wrapped, or that count down
-        # The attributes in which the latest `observe` found a new extreme of a size that has never
-        # fallen.
+        # The attributes that were still growing at the latest `observe`. Sizes in `fallen` do not
+        # count.
         self.rising: list[str] = []
 
     def observe(self, values: Iterable[tuple[str, Any]]) -> list[str]:
-        """Return the names of the values in which a size is larger or smaller than ever before.
+        """Measure (name, value) pairs, and return the names in which a size set a new high or low.
 
-        A name, such as "Broker.queue", comes once for each node that has the attribute.
+        A name, such as "Broker.queue", occurs in `values` once for each node that has the
+        attribute.
         """
         sizes = Counter[Path]()
         nodes = Counter[str]()

@@ -1,8 +1,8 @@
 """Find the limits in the user's protocol code, such as a window size, by reading its source.
 
 A *limit* is a constant at which the code may do something new: a window is full, or a number wraps.
-A random search (a *hunt*) tries to exceed each limit with a *burst*, which repeats one action many
-times. A check that passes names the limits that no state came near.
+Random runs try to exceed each limit with a *burst*, which repeats one action many times. A check
+that passes lists the limits that no state came near.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from .screening import C_INTEGERS, LEAST_LIMIT
 MAX_LIMIT = 300  # the largest limit that an ordinary burst exceeds; enough to wrap a byte
 MAX_LONG_LIMIT = 1_100  # the largest limit that a long burst passes
 CAPACITIES = ("maxlen", "maxsize")
-# Calls whose result takes its size from the arguments (WRAPPERS), or from the method's object
-# (LOOKUPS).
+# Calls that pass a size on. WRAPPERS, such as `list(q)`, take it from an argument. LOOKUPS are
+# methods that take it from their object.
 WRAPPERS = (
     "len",
     "list",
@@ -210,7 +210,8 @@ def countdowns(constants: Constants, name: str) -> Iterator[Limit]:
         match tree:
             case ast.BinOp(ast.Attribute(owner, attribute), ast.Sub(), step) if attribute == name:
                 file = short_path(function.code.co_filename)
-                # Only a node's own attribute can be measured, unlike the hop count of a message.
+                # Only attributes of `self` can be measured. A message's hop count, for example,
+                # cannot.
                 names = (name,) if last_name(owner) == "self" else ()
                 is_budget = constants.numbers(step, function) != [1]
                 limit = Limit(0, file, owner.lineno, True, attributes=names, is_budget=is_budget)
@@ -377,9 +378,10 @@ def operands(tree: ast.AST) -> Sequence[ast.AST]:
 
 
 def attributes_read(constants: Constants, tree: ast.AST) -> Sequence[str]:
-    """Return the names of the data attributes that an attribute expression reads.
+    """Return the names of the data attributes that an expression such as `self.queue` reads.
 
-    For a bundled method or property, such as a broker's `queue`, return the names in its code.
+    If `queue` is a method or property of one of roamcheck's classes, return the names used in its
+    code.
     """
     if not isinstance(tree, ast.Attribute) or constants.results(tree):
         return ()
@@ -395,8 +397,9 @@ def attributes_read(constants: Constants, tree: ast.AST) -> Sequence[str]:
 
 
 def is_counted(constants: Constants, attribute: str) -> bool:
-    """Return whether an attribute may be a counter: user code assigns it a sum, or never sets
-    it.
+    """Return whether an attribute may be a counter.
+
+    It may if user code assigns a sum to it, or if user code never assigns to it at all.
     """
     sums = (getattr(part.tree, "op", None) for part in assigned_parts(constants, attribute))
     return not constants.attributes.get(attribute) or any(isinstance(op, ast.Add) for op in sums)

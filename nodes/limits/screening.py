@@ -46,7 +46,10 @@ def is_users(namespace: Mapping[str, Any]) -> bool:
 
 
 def whole_number(value: Any) -> int | None:
-    """Return a constant as an int, or None. A float or enum member below LARGE gives None."""
+    """Return a constant as an int if it is a whole number, or else None.
+
+    Floats and enum members count only from LARGE up.
+    """
     if type(value) is int:
         return value
     if is_a(value, Enum) and is_a(value, int):

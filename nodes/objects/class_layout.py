@@ -1,8 +1,8 @@
 """Work out where the instances of a class keep their state: in a dict, in slots or in a C base.
 
 The checker needs this to *freeze* an object, that is, to store it as an immutable value (its
-*form*). A `ClassLayout` also says whether instances have an *identity*: whether sharing one
-instance differs from having two equal copies.
+*form*). A `ClassLayout` also says whether *identity* matters. It does for a list: sharing one list
+differs from having two equal lists.
 """
 
 from __future__ import annotations
@@ -82,8 +82,8 @@ def class_layout(kind: Any) -> ClassLayout:
     slots = fields | python_slots(kind)
     views = cached_views(kind)
     if views or redefines_dict(kind):
-        # Add a dummy slot. Native code then leaves the object to `Freezer.attributes`, as it does
-        # any object with both a dict and slots.
+        # Add a dummy slot, so that `Freezer.attributes` reads this object. The native fast path
+        # skips objects that have both a dict and slots.
         slots[".views"] = UNSET_SLOT
     has_dict = bool(kind.__dictoffset__)
     # An immutable built-in, such as a date, is compared by value, so aliases of it do not matter.

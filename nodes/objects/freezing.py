@@ -24,7 +24,7 @@ if HAS_IMAGES := native.is_built():
     from roamcheck.native import extension
 
 __all__ = ["Form", "Frozen", "UnsupportedState", "digest", "freeze"]
-# The most bytes of images (see `freeze`) to keep as cache keys. The cached forms take a few times
+# The most bytes of cache keys (the images in `freeze`) to keep. The cached forms take a few times
 # as much memory.
 MAX_IMAGE_BYTES = 4_000_000
 
@@ -61,9 +61,9 @@ def freeze(
     `ignore` names attributes to omit. `copies_containers` copies module-level containers instead
     of referring to them. Raises UnsupportedState for an unreadable object, unless `lenient`.
     """
-    # Look for a cached form under the value's image, a byte string that native code computes
-    # quickly (native/images.pxi). Images do not reflect the hashes and layouts that a runtime has
-    # replaced.
+    # Look for a cached form. The cache key is the value's *image*, a byte string that native code
+    # computes quickly (native/images.pxi). Skip the cache if the checker has replaced objects'
+    # hashes, since images do not show that.
     image = None
     if HAS_IMAGES and not (unordered or ignore or references.hashes):
         image = extension.image_of(value, references, copies_containers, has_current_hashes)

@@ -123,9 +123,10 @@ def loop_indices(generator: Any) -> list[int]:
 
 
 def read_sealed_iterator(base: type, iterator: object) -> tuple[object, ...]:
-    """Return the fields of an `itertools` object as one tuple, then the objects that it holds.
+    """Return (raw fields, *held objects) for an `itertools` object.
 
-    A field is a counter or flag, or None in place of the address of one of those objects.
+    The raw fields are a tuple of counters and flags. A field that points to a held object becomes
+    None.
     """
     parts = gc.get_referents(iterator)
     addresses = set(map(id, parts))
@@ -181,7 +182,10 @@ def read_tee(tee: object) -> tuple[object, ...]:
 
 
 def read_group(group: object) -> tuple[object, ...]:
-    """Return (whether a group is its `groupby`'s current one, that `groupby`, the group's key)."""
+    """Return (is current, parent, key) for a group that `itertools.groupby` has yielded.
+
+    The parent is the `groupby` iterator. A group is current until the parent moves on.
+    """
     _, parent, key = gc.get_referents(group)  # the first is the class
     return id(group) in read_words(parent, type(parent).__basicsize__), parent, key
 

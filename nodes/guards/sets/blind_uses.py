@@ -1,8 +1,9 @@
 """Decide from source code whether a use of a set has the same result in every iteration order.
 
-Such a use is called *blind*: `len(s)` is blind, but `next(iter(s))` is not. The checker cannot try
-every order of a set that is built in a property, a move or an asyncio program, or that C code reads
-directly. There, a use that is not blind gets a warning.
+Such a use is called *blind*: `len(s)` is blind, but `next(iter(s))` is not.
+
+The checker cannot try every order of some sets, such as those built in a property or an asyncio
+program, or read directly by C code. It warns about each use of these sets that is not blind.
 
 A use wrongly judged blind could let a violated property pass. So in doubt, a use is not blind.
 """
@@ -44,7 +45,7 @@ ORDER_BLIND = (  # these functions are blind for any iterable
     | {f"{name}{suffix}" for name in COMBINING for suffix in ("", "_update")}
     | DISPLAYING
 )
-# These pass the order on to their result.
+# These functions keep their argument's iteration order in their result.
 PASSING = {"list", "tuple", "map", "filter", "iter", "chain", "from_iterable"}
 
 
@@ -88,8 +89,9 @@ def is_kept(name: str, node: ast.AST, displaying: set[str]) -> bool:
 
 
 def may_tie_under(key: ast.expr) -> bool:
-    """Return whether two members may get equal sort keys. `lambda p: (load[p], p)` rules that
-    out.
+    """Return whether two different members may get equal sort keys.
+
+    They cannot if the key includes the member, as `lambda p: (load[p], p)` does.
     """
     match key:
         case ast.Lambda(ast.arguments(args=[ast.arg(member)]), ast.Tuple(parts)):
@@ -222,8 +224,7 @@ class BlindUses:
         is_sum = called_name(node) == "sum"
         variables = stored_names(node)
         table = node.args[0].value if node.args and type(node.args[0]) is ast.Subscript else None
-        # Look only at the positional arguments. A `key` that gets here includes the member itself,
-        # which breaks all ties.
+        # Skip the `key` argument. At this point any key includes the member, so keys cannot tie.
         for part in ast.walk(ast.Tuple(node.args)):
             known = [] if getattr(part, "id", None) in variables else self.known(part)
             match part:
@@ -290,11 +291,11 @@ class BlindUses:
         return False
 
     def iteration_of(self, node: ast.AST, form: Iteration | None) -> Iteration | None:
-        """Return `form`, which says how `node` iterates over a set, plus flags for asyncio idioms.
+        """Return `form`, the way that `node` iterates over a set, with flags for asyncio idioms.
 
-        CANCEL marks a loop that only cancels each task. GATHER marks `await gather(*tasks)` with an
-        unused result. In both, the order of the tasks may be irrelevant. Returns None if a library
-        makes the call, or if `form` is None.
+        The flags mark uses in which the order of tasks may not matter. CANCEL is a loop that only
+        cancels each task. GATHER is `await gather(*tasks)` with an unused result. A call made by a
+        library gives None.
         """
         if node not in self.parents:  # a call that a library makes, perhaps much later
             return None

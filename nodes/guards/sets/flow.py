@@ -1,13 +1,13 @@
-"""Find the source lines whose result may depend on a set order that the checker does not vary.
+"""Find the source lines whose result may depend on the iteration order of a set.
 
-A set stored in a node or message reaches a handler as a *view*: a subclass of `set` that is
-iterated in every order (`nodes/values/sets.py`). A constant set, or one built during the call, has
-only Python's order. This static analysis follows those sets through variables, attributes,
-containers and calls. It resolves calls by name.
+A set stored in a node or message is safe. A handler gets it as a *view*, a subclass of `set` that
+the checker iterates in every order. But a constant set, or one built during the call, has only
+Python's order. This static analysis follows those sets through variables, attributes, containers
+and calls.
 
-A value's *taint* says where in the value there are sets (`taints.py`). A use is *blind* if it has
-the same result in every order, as `len(s)` does (`blind_uses.py`). Every other use is reported.
-`nodes/guards/explored_sets.py` then drops the uses that the search runs in every order anyway.
+A value's *taint* says where in the value there are sets (`taints.py`). A use is *blind* if order
+cannot affect it, as with `len(s)`. Every other use is reported. Later,
+`nodes/guards/explored_sets.py` drops the uses that the search runs in every order anyway.
 """
 
 from __future__ import annotations
@@ -98,8 +98,8 @@ from .taints import (
 )
 
 MAX_CALL_DEPTH = 12
-# The depth limit for calls that get a set. It is higher, because giving up on such a call causes a
-# warning, even if the callee only adds to the set.
+# The depth limit for calls that get a set. It is higher than for other calls, because giving up
+# causes a warning, even if the callee only adds to the set.
 MAX_DEPTH_WITH_SET = 24
 # The analysis stops after MAX_WORK units, since it analyzes a function once for each combination of
 # taints, and their number can grow exponentially. Visiting an expression costs one unit, plus one
@@ -117,8 +117,8 @@ OPERATOR_METHODS = {
     ast.Sub: "sub",
     ast.Add: "add",
 }
-# The key under which a call's keywords hold the taint of `*items` and `**table`, which may go to
-# any parameter.
+# A pseudo keyword for the taint of a call's `*items` and `**table` arguments, which may go to any
+# parameter.
 SPREAD = "**"
 SHALLOW_MODULES = ("itertools", "collections")
 REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # set methods that show order
@@ -231,9 +231,9 @@ class SetFlow:
             self.kept[name] = self.kept.get(name, CLEAN) | taint
 
     def keep(self, name: str, taint: Taint) -> None:
-        """Record in `kept` the taint that later calls will see in the assigned attribute `name`.
+        """Record in `kept` that the attribute `name` was assigned a value with this taint.
 
-        A set built during the call becomes a view when it is stored, unless `keeps_sets`.
+        Later calls see a newly built set as a view, unless `keeps_sets`.
         """
         lasting = taint if self.keeps_sets else renamed(taint, BUILT, VIEW)
         kinds = (FIXED, BUILT, VIEW, EMPTY, CLASS, ITERABLE, *[KEYS] * self.keeps_sets)
@@ -241,11 +241,11 @@ class SetFlow:
             self.kept[name] = self.kept.get(name, CLEAN) | paths
 
     def passed(self, taints: Taints) -> Taints:
-        """Return the attribute taints to pass into a call, or back out of it.
+        """Return the attribute taints that a caller and its callee share.
 
-        With `keeps_sets`, only STORED (what a call put into its arguments) is passed, since `kept`
-        has the rest. Passing all would analyze a function once for each combination of taints,
-        which never ends in a large library.
+        With `keeps_sets`, they share only the taint of what a call has put into its arguments
+        (STORED). The other taints are in `kept`. Sharing them all would give a large library too
+        many combinations to analyze.
         """
         if self.keeps_sets:
             return {STORED: taints[STORED]} if taints.get(STORED) else {}
@@ -286,8 +286,8 @@ class SetFlow:
     def give_up(self, function: Function, taints: Taints) -> None:
         """Handle a call that is too deep to follow: report it if an argument holds a set.
 
-        Tainted attributes need no report. They are added to `kept`, and so reach every function
-        that may read them, since each is also analyzed from its start.
+        The taints of attributes are saved in `kept` instead. Every function is also analyzed on its
+        own, and sees them there.
         """
         for name, taint in taints.items():
             if name.startswith("."):
@@ -353,18 +353,18 @@ class Body:
                 self.flow.type_tests[self.function, node.lineno] = None
 
     def grow(self, taint: Taint, is_single: bool) -> None:
-        """Record an addition to a set that may have begun as an empty default, as in
-        `defaultdict(set)`.
+        """Count an addition to a set that may have begun empty, as in `defaultdict(set)`.
 
-        Such a set (EMPTY) has only one order until it has two members. One count, ADDED, serves all
-        of them, since any two may be the same set.
+        The order of such a set matters only once it has two members. All these sets share one
+        count, ADDED, since any two may be the same object.
         """
         if (EMPTY,) in taint:
             self.taints[ADDED] = ONE if is_single and not self.taints.get(ADDED) else ONE | MANY
 
     def current(self, taint: Taint) -> Taint:
-        """Return `taint`, with empty default sets also marked as built if they may have two
-        members.
+        """Return `taint`, updated for additions to sets that began empty.
+
+        Once such a set may have two members, its order matters, so it is marked BUILT too.
         """
         has_grown = self.flow.keeps_sets or self.taints.get(ADDED, CLEAN) >= MANY
         return taint | renamed(taint, EMPTY, BUILT) if has_grown else taint
@@ -397,9 +397,9 @@ class Body:
             self.visit(node)
 
     def visit(self, node: ast.AST, is_blind: bool = False) -> Taint:
-        """Return an expression's taint. Report it if it lists messages in a set's order (SENDS).
+        """Return an expression's taint, and report a list of messages made in a set's order.
 
-        Such a list is harmless only as a handler's result, or if its use `is_blind`.
+        An example is `[(peer, ping) for peer in peers]`. It is not reported if its use `is_blind`.
         """
         taint = self.visit_result(node, is_blind)
         self.flow.work_left -= 1 + len(taint) // PATHS_PER_WORK
@@ -410,9 +410,10 @@ class Body:
         return taint - {(SENDS,)}
 
     def visit_result(self, node: ast.AST, is_blind: bool = False) -> Taint:
-        """Return an expression's taint, for a value that may become the handler's result.
+        """Return the taint of an expression that the handler may return.
 
-        Unlike `visit`, this does not report a list of sends in a set's order (SENDS).
+        A handler may return its messages in a set's order. So unlike `visit`, this does not report
+        them.
         """
         match node:
             case ast.stmt():
@@ -493,7 +494,10 @@ class Body:
         return CLEAN
 
     def visit_display(self, members: Iterable[ast.expr], is_blind: bool) -> Taint:
-        """Return the taint of a literal such as `[*a, b]`. It has the mark SENDS if a part does."""
+        """Return the taint of a literal such as `[*a, b]`.
+
+        If a part lists messages in a set's order (SENDS), so does the whole.
+        """
         taint = CLEAN
         for member in members:
             if isinstance(member, ast.Starred):
@@ -622,9 +626,9 @@ class Body:
         return self.visit(source, is_blind)
 
     def is_blind_loop(self, loop: ast.For) -> bool:
-        """Return whether a loop's order cannot matter, because it only searches, counts or sends.
+        """Return whether a loop only searches, counts or sends, so that its order cannot matter.
 
-        Lists that the loop fills with sends get the mark SENDS.
+        A list that the loop fills with messages is marked as being in a set's order (SENDS).
         """
         member = ast.unparse(loop.target)
         statements = [each for each in loop.body if not self.uses.only_logs(each)]
@@ -785,7 +789,7 @@ class Body:
         is_set_method = owner is not None and self.uses.is_any_set(owner, receiver)
         if name in ("add", "update", "union") or name.startswith("symmetric_difference"):
             self.grow(receiver, is_single=name == "add")
-        # Trust the name to mean the built-in function only if no user's function may be meant.
+        # Treat the callee as a built-in only if its name cannot refer to a user's function.
         is_known = is_set_method or not callees or (not owner and name not in self.scope)
         is_blind = is_known and self.uses.is_blind_call(node, is_blind, is_set_method)
         is_blind |= is_set(returned) or (is_known and self.uses.is_blindly_consumed(node))
@@ -860,9 +864,9 @@ class Body:
         self.iterate(node, joined(arguments) if name == "dict" else given, is_blind, form)
         # Sets are only partially ordered, so a sorted list of sets still shows its input's order.
         compares_sets = name in ORDERING and members_of(given) & ANY_SET
-        # Unless libraries are followed, ignore the sets inside objects such as a web application,
-        # which the user cannot sort. The verdict on an asyncio program already says that only one
-        # order of those sets is tried.
+        # Ignore the sets inside objects such as a web application, unless `follows_libraries`. The
+        # user cannot sort those sets, and an asyncio program's verdict already says that only one
+        # order is tried.
         held = given if self.flow.follows_libraries else outside_objects(given)
         if (compares_sets and is_set(given)) or (holds_set(held) and not (is_blind or is_shallow)):
             self.report(node)
@@ -931,7 +935,9 @@ class Body:
     def access_container(
         self, node: ast.Call, owner: ast.expr, taint: Taint, arguments: list[Taint], is_blind: bool
     ) -> Taint:
-        """Return the taint of the result of a method of `owner`, a container with this taint."""
+        """Return the taint of a method call on the container `owner`, whose own taint is
+        `taint`.
+        """
         method = called_name(node)
         given = joined(arguments)
         if method == "values":

@@ -42,7 +42,7 @@ TYPE = "type"  # a result of `type`, which for a view is not the built-in class
 CLASS = "class"  # set or frozenset itself
 ITERABLE = "iterable"  # an object whose `__iter__` is under test, and may run over a set
 KEYS = "keys"  # a result of `dict.keys` or `dict.items`, whose operators build a set
-SENDS = "sends"  # sends or alternatives in a set's order, which a handler may return
+SENDS = "sends"  # a handler's messages or outcomes, listed in a set's order
 
 CLEAN: Taint = frozenset()
 NEW_SET: Taint = frozenset({(BUILT,)})
@@ -82,7 +82,7 @@ def values_of(taint: Taint) -> Taint:
 
 
 def part_at(taint: Taint, index: object) -> Taint:
-    """Return the taint of the member at an index, leaving out the other half of a pair."""
+    """Return the taint of `value[index]`, given that of `value`. A pair's items are kept apart."""
     other = {0: SECOND, 1: FIRST}.get(index) if type(index) is int else None
     return parts_of(frozenset(path for path in taint if path[0] not in (other, KEY)))
 

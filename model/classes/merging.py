@@ -151,7 +151,9 @@ class MergedSnapshot(Snapshot):
         return self.query("actions")
 
     def query(self, event: str) -> tuple[Any, ...]:
-        """Return the items that "timers" or "actions" lists. Raises HandlerError."""
+        """Return what the node's method `event`, "timers" or "actions", lists. Raises
+        HandlerError.
+        """
         if event in self.calls and not self.merger.obligations:
             items = self.variants[0].reactions[event]
         else:
@@ -205,16 +207,16 @@ class Merger:
         """Return a state's snapshot. For a new variant, queue the checks that it behaves alike."""
         if state not in self.by_state:
             if state.unretrieved and not self.learned.has_unretrieved_exceptions:
-                # Rebuild the model with a property that reports task exceptions that nobody
-                # retrieved.
+                # An asyncio task raised an exception that nobody retrieved. Rebuild the model with
+                # a property that reports this.
                 raise RebuildWith(Learned(has_unretrieved_exceptions=True))
             digest = state.unordered_digest if self.merges(state.definition.kind) else state.digest
             if (snapshot := self.by_digest.get(digest)) is None:
                 snapshot = self.by_digest[digest] = MergedSnapshot(self, digest, state)
             else:
                 snapshot.variants.append(state)
-                # Queue, for the new variant, each property evaluation (`watchers`) and handler call
-                # that the snapshot has already answered.
+                # The new variant must behave like the others. Queue the snapshot's earlier property
+                # evaluations (`watchers`) and handler calls, to repeat them on it.
                 self.obligations += snapshot.watchers.values()
                 self.obligations += [
                     partial(self.compare, snapshot, state, call) for call in snapshot.calls.values()
@@ -274,9 +276,11 @@ class Merger:
         return (*outcomes, *map(failures.get, sorted(failures))) if failures else tuple(outcomes)
 
     def allow_change(self, old: type[Node], new: type[Node]) -> None:
-        """Request a rebuild unless the model already allows a node's class to change like this.
+        """Request a rebuild if the model is not ready for a node to change from class `old` to
+        `new`.
 
-        The properties must still cover the node, and each handler that it gains needs steps.
+        The properties must still apply to the node. The model also needs steps for each handler
+        that only `new` has.
         """
         if old.__name__ not in self.learned.changing_classes:
             raise RebuildWith(Learned(changing_classes=frozenset({old.__name__})))
@@ -300,11 +304,11 @@ def outcome_rank(outcome: Outcome) -> tuple[str, bytes]:
 
 
 def hides_fair_step(state: LocalState, call: HandlerCall, sends: tuple[Any, ...]) -> bool:
-    """Return whether merging would hide a step that changes only a dict's order, but matters.
+    """Return whether a step that only reorders a dict must stay visible to the search.
 
-    The snapshot stays the same, so the step would seem to do nothing, and the state could wrongly
-    count as quiescent. That matters for a timeout, for a handler that sends to its own node, and
-    for a node whose order of sends other handlers may observe.
+    With merging, such a step seems to do nothing, so a busy network could look finished. The step
+    must stay visible if it is a timeout, if the node sends to itself, or if handlers may observe
+    the order of the node's sends.
     """
     if call.event == "timeout" or observes_sends(state.definition, state.kind):
         return True
@@ -313,7 +317,7 @@ def hides_fair_step(state: LocalState, call: HandlerCall, sends: tuple[Any, ...]
 
 
 def result_keys(results: tuple[Any, ...]) -> set[str]:
-    """Return keys for a call's results, to compare between variants. A failure's is its place."""
+    """Return comparable keys for a call's results. An exception's key is where it was raised."""
     return {each.place if isinstance(each, NodeFailure) else identity(each) for each in results}
 
 

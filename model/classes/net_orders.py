@@ -1,10 +1,11 @@
 """Check that a property of the whole network, `net`, does not depend on the order of dict keys.
 
-The search merges node states that differ only in dict order into one *snapshot*, and calls them its
-*variants* (`merging.py`). If two routers have six variants each, one merged state stands for up to
-36 combinations. The property must give the same answer on all of them, and on any variant found
-later. By then the engine has forgotten the state. So each `Evaluation` keeps the *slots*, the parts
-of the state, that it has read.
+The search merges node states that differ only in dict order into one *snapshot*. The merged states
+are its *variants*. Two routers with six variants each make 36 combinations, and the property must
+give the same answer on all of them.
+
+More variants may be found after the search has moved on. So each `Evaluation` keeps the state
+variables (*slots*) that it read, and can be repeated.
 
 Some combinations may occur in no execution. So a differing answer or an exception is never
 reported. The model is rebuilt without merging instead, which is always correct.
@@ -48,7 +49,7 @@ class ReadSlots(dict[int, Any]):
 
 
 class VariantSlot(NamedTuple):
-    """What `net` reads from a node's slot, with one variant in place of the snapshot."""
+    """A node as a property sees it in `net`: one exact state, its links, and whether it is up."""
 
     node: LocalState
     links: frozenset[str]
@@ -127,8 +128,8 @@ class NetProperty:
         self.watched.add(key)
 
     def key(self, value: Any) -> Hashable:
-        """Return a key for an argument or a slot's value, ignoring attributes the property never
-        reads.
+        """Return a cache key for an argument or a slot's value. Unread node attributes are
+        ignored.
         """
         if type(value) is MergedSnapshot:
             return self.views.projected_key(value, self.fields(value.kind))
@@ -178,7 +179,10 @@ class Evaluation:
             self.tried[index] += new
 
     def new_variants(self, index: int) -> tuple[LocalState, ...]:
-        """Return one node's variants that differ from all tried ones in what the property reads."""
+        """Return the variants of node `index` that still need to be tried.
+
+        Variants count as the same if they agree in the attributes that the property reads.
+        """
         source = self.sources[index]
         if len(source.variants) == 1:
             return ()
@@ -191,9 +195,10 @@ class Evaluation:
         return tuple(new.values())
 
     def agrees(self, variants: tuple[LocalState, ...]) -> bool:
-        """Return whether the property gives the same answer on `variants`, and reads no more slots.
+        """Return whether the property gives the same answer on `variants` as in the first call.
 
-        The engines reuse an answer for all states that agree in the slots that were read.
+        Reading an extra slot counts as disagreeing. The search reuses the answer wherever the slots
+        of the first call have the same values.
         """
         prop = self.prop
         chosen = {state.definition.name: state for state in variants}

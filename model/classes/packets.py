@@ -99,7 +99,7 @@ class Packer:
             is_packet = type(message) is FrozenPacket
             frozen = message if is_packet else freeze(message, self.references)
             return thaw(frozen.form, self.references, sets)
-        except UnsupportedState as error:  # a frozen dataclass node sent it without `pack`
+        except UnsupportedState as error:  # the sender, a frozen dataclass, skipped `pack`
             raise ModelError(f"message{error.path} is {error}: send data") from None
 
 

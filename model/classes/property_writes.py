@@ -72,7 +72,9 @@ def is_written(state: LocalState, node: Any) -> bool:
 
 
 def repeat_reads(fresh: Any, used: Any, seen: set[int]) -> None:
-    """Repeat on `fresh` the reads that added `defaultdict` keys or cached properties to `used`."""
+    """Give `fresh` the `defaultdict` keys and cached properties that `used` gained by being
+    read.
+    """
     if fresh is used or type(fresh) is not type(used) or id(used) in seen:
         return
     seen.add(id(used))

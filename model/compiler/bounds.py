@@ -36,13 +36,14 @@ class StateConstraints:
                 places.add(place)
             return violation
 
-        # Without the shortcut `test`, every evaluation goes through the recording `check`.
+        # Remove each predicate's fast path, `test`, so that `check` records every violation.
         self.predicates += [replace(p, check=partial(check, p), test=None) for p in predicates]
 
     def describe(self) -> str:
         """Return the names of the constraints that pruned a state, as one phrase.
 
-        If this process has seen none prune, another process did the pruning, and all are named.
+        If nothing is recorded here, the pruning happened in another process. All constraints are
+        then named.
         """
         # A constraint that pruned without naming a place has recorded "", which `any` skips.
         used = {name: places for name, places in self.exceeded.items() if places} or self.exceeded

@@ -85,7 +85,7 @@ class FaultBudget:
         return BudgetCost(self.name, accounts=finite) if finite else None
 
     def stated_limits(self) -> dict[Names, float]:
-        """Return the limits to report. A limit of 0 is listed only if it restricts another key."""
+        """Return the limits to report. A limit of 0 is kept only if it overlaps a nonzero limit."""
         named = {name for key, limit in self.limits.items() if limit for name in key}
         is_wide = self.name != "crashes" and any(len(k) == 1 and n for k, n in self.limits.items())
         return {
@@ -126,7 +126,7 @@ def depends_on_fairness(net: Network) -> bool:
 
 
 def cuts_handlers(net: Network) -> bool:
-    """Return whether a crash may fall within a handler."""
+    """Return whether a crash can interrupt a running handler."""
     return not net.atomic_handlers and bool(FaultBudget(net, "crashes"))
 
 
@@ -169,7 +169,7 @@ class RenewableBudget(NetworkBudget):
     It is a subclass because a new field in `NetworkBudget` would change every stored state digest.
     """
 
-    concurrent_moves: float = ALL  # the moves left until the network is next idle
+    concurrent_moves: float = ALL  # the moves left; refilled when no work is pending
 
 
 @record(frozen=True, slots=True)

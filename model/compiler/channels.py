@@ -24,7 +24,7 @@ class Removal:
 
 @record(frozen=True, slots=True)
 class Timed:
-    """A message or link request in timed mode, with the ticks until it may and must be served."""
+    """A queued message or link request, with its remaining minimum and maximum delay in ticks."""
 
     item: Any
     earliest: int
@@ -44,7 +44,7 @@ class Broadcast:
 
 @record(frozen=True, slots=True)
 class Ended:
-    """A TCP connection that has ended unnoticed by the receiver, with the messages left to read."""
+    """An ended TCP connection and its unread messages. The receiver has yet to notice the end."""
 
     number: int
     messages: tuple[Any, ...]

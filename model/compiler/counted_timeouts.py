@@ -1,13 +1,13 @@
-"""Limit how often timers fire in a *scope*, which is a check of all graphs of one size.
+"""Limit how often timers fire when all network graphs of one size are checked.
 
-Without `latency`, a periodic timer could fire again and again before any of its messages arrives,
-and no search would end. So a timeout is charged to `concurrent_moves`, like a move of the
-environment.
+Without `latency`, a periodic timer could fire again and again before its messages arrive, and no
+search would end. So each timeout spends one unit of the budget `concurrent_moves`, as an action of
+the environment does.
 
-Unlike a move, a timer must fire eventually. If it were disabled once the budget is spent, an
-execution could end without it. So the timeout stays enabled and overdraws the budget, and `Renewal`
-prunes the resulting state. A timeout that changes nothing is free, so that a quiescent state stays
-quiescent.
+A timer must fire eventually, so an empty budget cannot disable it: an execution could then end
+without the timeout. The timeout makes the budget negative instead, and the search does not go
+beyond that state. A timeout that changes nothing is free, so that a finished network still counts
+as finished.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class CountedTimeouts(UntimedTimeouts):
         super().__init__(factory, node, on_busy, is_early=False)
         self.cut_off = cut_off
         self.reads = [*self.reads, BUDGET]
-        # Also read these slots, to tell whether appending to them changes anything.
+        # Also read the observers and the node's link requests, to tell if a timeout changes them.
         if self.layout.net.when_quiescent:
             self.reads += [*self.layout.observers, ("wish", node, "")]
 

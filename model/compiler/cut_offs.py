@@ -1,12 +1,12 @@
 """Find handlers that the search's bounds always cut off, so that the user can be warned.
 
 If every call of a handler leads to a state beyond the bounds, that part of the protocol is
-untested. Watching every transition for this would be slow.
+untested.
 
-An action, such as a delivery, is evaluated once per input, which shows the handlers that it calls.
-But only the engine sees the whole state, and so knows whether the result is within the bounds. So a
-new kind of call marks its action as *awaited*. The engine calls `admit` when a transition of an
-awaited action stays within the bounds. Usually the first does, and the action is no longer awaited.
+Watching every transition for this would be slow. So an action, such as a delivery, is watched
+(*awaited*) only after it makes a new kind of handler call. When such an action stays within the
+bounds, the search engine reports that through `admit`. Usually the first transition does, and the
+watching ends.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ MAX_PACKETS = 10_000
 
 
 class CutOffs:
-    """A record of the kinds of handler call that were `made`, and that stayed `inside` bounds."""
+    """Records the kinds of handler call: all in `made`, and those within the bounds in `inside`."""
 
     def __init__(self) -> None:
         self.made: set[CallKind] = set()
@@ -51,7 +51,7 @@ class CutOffs:
                         self.awaited.setdefault(key, set()).add(call)
 
     def awaited_steps(self, model: Model) -> Sequence[int]:
-        """Return the indices of the steps whose calls have not all been seen within bounds."""
+        """Return the indices of the steps to watch: each has a call not yet seen within bounds."""
         if self.known_steps[0] is not model.steps:
             indices = [
                 index

@@ -28,9 +28,9 @@ class Crossing:
 
 
 Dial = Open | Crossing | Close
-# A request is (peers to close, peers to open), plus the peers to close afterwards if there are any.
-# A peer is a plain name, because requests enter the digests of stored traces. Only a `Crossing`, or
-# a `Close` with a connection number, is stored as an object.
+# A request is (peers to close, peers to open). An optional third item has peers to close
+# afterwards. Peers are stored as plain names, because the digests of stored traces depend on that.
+# Only a `Crossing`, or a `Close` with a connection number, is stored as an object.
 Request = tuple[tuple[Any, ...], ...]
 Queue = tuple[Request, ...]
 DIALLED = -1  # as the number in a `Close`: the connection that the preceding dial will make
@@ -126,10 +126,10 @@ def enqueue(queue: Value, requests: Iterable[Request], connections: float = 1) -
 
 
 def is_repeat(queue: Queue, request: Request, connections: float) -> bool:
-    """Return whether a request equals the latest pending request that names any of its peers.
+    """Return whether a request only repeats what is already queued for its peers.
 
-    An `Open` is a repeat only if `connections` equal requests are pending. The deadlines that
-    requests have in timed mode are ignored.
+    It is compared with the latest request that names one of those peers. For an `Open`, the latest
+    `connections` such requests must all equal it. Deadlines are ignored.
     """
     if not queue:
         return False
@@ -185,11 +185,11 @@ def with_answered_dial(queue: Queue, peer: str, connection: int | None) -> Queue
 
 
 def with_crossings(queue: Queue, peer: str, is_linked: bool) -> Queue:
-    """Mark the queue's dials to `peer` as `Crossing`s, and return the new queue.
+    """Return the queue with its dials to `peer` turned into `Crossing`s.
 
-    The mark keeps a newly opened connection from changing what those dials do. If the node
-    `is_linked` to `peer`, only dials after a `Close` are marked, since the others would make no
-    connection.
+    A `Crossing` still opens its own connection, although another has opened in the meantime. If the
+    node `is_linked` to `peer`, dials before the first `Close` would open nothing, so they stay as
+    they are.
     """
     has_dialled = False
 

@@ -183,7 +183,7 @@ class StepExecution:
             elif isinstance(send, Send):
                 self.require_numbered_connections(node, send)
                 self.transmit(node, send.to, send.message, send.connection)
-                # Record it: the queues may not show which one was used.
+                # Record which connection was used, since the queues may not show that.
                 if send.connection is not None:
                     self.events.append((node, "directed", (send.to, send.connection)))
             elif isinstance(send, Note):
@@ -316,23 +316,21 @@ class StepExecution:
         return self.values[other].up and not any(map(self.values.get, flags))
 
     def has_traffic(self, channel: Channel) -> bool:
-        """Return whether the channel has messages. A timer named after the peer waits while it
-        does.
+        """Return whether the channel has messages.
 
-        The answer may depend only on whether the channel's slot is empty, not on its contents
-        (`Footprint.emptiness_only`).
+        A timer that is named after the peer waits for such messages. Overrides may test only
+        whether the slot is empty, and must not read its contents (`Footprint.emptiness_only`).
         """
         return bool(self.values[channel])
 
     def pending_detection(
         self, change: Change, ends: Sequence[Channel] | None = None
     ) -> Disabled | None:
-        """Return Disabled if one of the (node, peer) `ends` has yet to detect a disconnect.
+        """Return Disabled if `change` must wait until a node notices that its link is down.
 
-        `ends` defaults to both ends of each link that the change closes or opens.
-
-        The slot (HALF_OPEN, u, v) is set while u has not noticed that its link to v is down. If the
-        change would reopen that link, the layout is told which node has to wait.
+        `ends` are the (node, peer) pairs to check. The default is both ends of each link that the
+        change closes or opens. If the change would reopen such a link, the layout is told which
+        node has to wait.
         """
         if ends is None:
             ends = [end for u, v, *_ in (*change.falls, *change.opens) for end in ((u, v), (v, u))]

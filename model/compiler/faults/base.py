@@ -27,8 +27,9 @@ Append = Callable[[Any, tuple[Any, ...]], Value]
 class Fault:
     """One optional feature of a network's model. By default, each method changes nothing."""
 
-    # The default value, by tag, of each of this fault's slots (tag, u, v), except queues of pending
-    # work. It serves layouts that ask `has_slot` instead of listing their slots in advance.
+    # The default values of this fault's slots, by tag: `{"blocked": 0}` covers every slot
+    # ("blocked", u, v). Queues of pending work are left out. Some layouts need this because they do
+    # not list their slots in advance.
     standing_slots: ClassVar[Mapping[str, Value]] = {}
 
     def __init__(self, layout: NetworkLayout) -> None:
@@ -91,7 +92,7 @@ class Fault:
     def with_timers(
         self, node: str, before: NodeState, after: NodeState, events: Collection[Event]
     ) -> NodeState:
-        """Return a node's next state with the clocks that result from `events`."""
+        """Return the node's state `after`, with its timers updated for the step's `events`."""
         return after
 
     def finish(self, execution: StepExecution) -> None:

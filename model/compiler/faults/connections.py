@@ -155,8 +155,9 @@ class ConnectionExecution(StepExecution):
     def remnants(
         self, side: Connection, messages: tuple[object, ...], has_left: bool, is_graceful: bool
     ) -> list[Ended]:
-        """Return an `Ended` for each prefix of `side.node`'s messages in flight that may
-        survive.
+        """Return one `Ended` for each possible set of survivors among `side.node`'s `messages`.
+
+        Any prefix may survive. After a graceful close, all messages do.
         """
         shortest = len(messages) if is_graceful else 0
         lengths = range(len(messages), shortest - 1, -1)

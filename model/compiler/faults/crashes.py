@@ -20,7 +20,9 @@ REMAINING = ("crashes",)  # the slot of the crashes left: a tuple with one numbe
 
 
 def recovering(node: str) -> SlotName:
-    """Return the name of the flag for a node that is down through `crashes`, not a `Crash` move."""
+    """Return the slot that is set while the `crashes` budget, not a `Crash` move, has a node
+    down.
+    """
     return "recovering", node, ""
 
 

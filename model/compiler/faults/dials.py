@@ -1,13 +1,13 @@
 """Open a model's TCP connections, and serve a node's `Open` and `Close` requests.
 
-A *dial* is a request to open a connection. Normally both nodes learn of the new connection in one
-step, which saves the states for half-open connections. But a dial *races* if another connection
-between them is live, being opened or requested. Then either node may also learn of it first. So two
-nodes that dial each other can see their two connections in opposite orders. With `late_accepts`,
-every dial races.
+A *dial* is a request to open a connection. Normally both nodes learn of the new connection in the
+same step, which keeps the state space small.
 
-A node's dials are answered in order, because its next request waits for the answer. `tcp.py` lists
-the state variables.
+A dial *races* if the two nodes have another connection that is open, opening or requested. Then one
+node may also learn of the new connection before the other. So two nodes that dial each other can
+see their two connections in opposite orders. With `late_accepts`, every dial races.
+
+A node's next request waits until its dial is answered. `tcp.py` lists the state variables.
 """
 
 from __future__ import annotations
@@ -147,9 +147,7 @@ class TcpExecution(ConnectionExecution):
             yield self.outcome()
 
     def is_dropped(self, node: str, dial: Dial) -> bool:
-        """Return whether a dial is ignored: its peer is the node itself, or has enough
-        connections.
-        """
+        """Return whether to ignore a dial: the node dials itself, or is connected enough times."""
         limit = self.layout.connections
         if dial.other == node:
             return True

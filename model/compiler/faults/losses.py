@@ -16,11 +16,10 @@ from roamcheck.nodes.values.identity import is_same
 
 
 def lose(factory: StepFactory, channel: Channel, cost: Cost | None) -> Iterator[Step]:
-    """Yield the steps that lose a message; with `return_lost`, its sender gets it back.
+    """Yield the steps that lose a message. With `return_lost`, its sender gets it back.
 
-    `cost` charges the loss budget, and is None if that is unlimited. Nothing is lost while the
-    link is down unnoticed (HALF_OPEN). In `report_loss`, `after` has a FIFO channel's new
-    value, and `removals` the `Removal` to append to an unordered one.
+    `cost` charges the loss budget, and is None if that is unlimited. These steps are disabled while
+    the link is down and the sender has not noticed (HALF_OPEN).
     """
     u, v = channel
     is_reported = factory.policy.reports_losses

@@ -58,10 +58,10 @@ class Partitions(Fault):
 
     @cached_property
     def is_watched(self) -> bool:
-        """Whether a property may read `net.blocked`, which also lists pairs that are never linked.
+        """Whether a property may read `net.blocked`, and so see blocked pairs that have no link.
 
-        This is decided from the source code, since a trace's slots are fixed before any property
-        runs.
+        The answer comes from the properties' source code, since the slots must be fixed before any
+        property runs.
         """
         return any(map(may_read_blocked, filter(None, property_functions(self.net))))
 

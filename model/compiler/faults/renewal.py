@@ -1,19 +1,18 @@
 """Model `concurrent_moves`, which limits how many moves of the environment happen at once.
 
 Deep bugs need many moves, but few at a time. A total limit (`at_most`) misses those bugs, and with
-no limit the moves pile up messages for ever. So only the optional (`may`) moves since the network
-was last idle are counted. When no work is *pending*, a *renewal* step refills the budget.
+no limit messages pile up for ever. So optional (`may`) moves spend a small budget. A *renewal* step
+refills it whenever no work is pending.
 
-Treating too little as pending only adds executions. Treating too much as pending stops the moves
-for good, and hides bugs. So work is pending only if it can go on without a move: a protocol step is
-enabled, or a queue is counting down to one. A deferred or blocked message is not pending, since it
-may be waiting for a move. Nor is a timer or a failing `Open`, which may repeat until a move
-happens.
+Work is *pending* if it can go on without a move: a protocol step is enabled, or will be after a
+delay. Deferred or blocked messages, timers and failing `Open`s do not count. They may wait or
+repeat until a move happens, so counting them could stop the moves for good and hide bugs. Counting
+too little only adds executions.
 
-The renewal is optional and changes only the budget, so it does not affect quiescence. A fair
-execution renews only finitely often, and moves cannot go on without renewals. So liveness is judged
-on the executions whose moves eventually stop, as with `at_most`. If timeouts count as moves,
-periodic timers need renewals for ever. Fairness then limits the moves instead.
+A renewal is optional and changes only the budget, so it never keeps a network from counting as
+finished. Liveness is judged on executions with finitely many renewals, whose moves therefore stop.
+If timeouts spend the budget too, periodic timers need renewals for ever. Only the moves must then
+stop.
 """
 
 from __future__ import annotations
@@ -93,8 +92,8 @@ class Renewal(Fault):
         yield Step(
             RENEW,
             (),
-            # If timers need renewals, avoid the kind MAY: a cycle with such a step would not count
-            # as a failure to terminate.
+            # If timers need renewals, the renewal must not be a MAY step. An endless cycle would
+            # otherwise go unreported, because cycles with a MAY step are ignored.
             StepKind.LOSS if self.net.counts_timeouts else StepKind.MAY,
             act=renew,
             footprint=Footprint(reads=(budget,)),
@@ -104,7 +103,7 @@ class Renewal(Fault):
         )
 
     def at_rest(self, factory: StepFactory) -> Iterator[StepConstraint]:
-        """Yield the constraints that all pass if nothing is pending, the cheapest first."""
+        """Yield the conditions that together mean that no work is pending, the cheapest first."""
         layout = self.layout
         nodes = range(len(layout.nodes))  # their slots
         runtime = shared_runtime(runtime_of(kind) for _, kind in node_classes(self.net))

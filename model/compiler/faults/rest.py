@@ -1,12 +1,12 @@
 """Model `on_rest`, a move of the environment that waits until the protocol has finished its work.
 
 What a protocol must deliver often depends on whether it has had time, say for a subscription to
-spread. This move lets the environment note that without looking inside a node. It waits for *rest*:
-no work is pending (see `renewal.py`), and no timer runs, since a protocol may put its work off. The
-user lists timers that never stop in `background`, and the move ignores those.
+spread. This move tells the environment that it has, without looking inside a node. The move waits
+until no work is pending (see `renewal.py`). It also waits for all timers, since a protocol may put
+its work off. Timers that never stop are exempt, if the user lists them in `background`.
 
-The move is optional, and a fair execution takes it only finitely often. So it does not affect
-quiescence, and creates no fair cycle.
+The move is optional, so it never keeps a network from counting as finished. Liveness checks ignore
+executions that repeat it for ever.
 """
 
 from __future__ import annotations

@@ -304,7 +304,7 @@ class Tcp(Fault):
         arguments = (("node", v), ("of", u), label)
         steps += factory.make_steps("notice", arguments, kind, notice, accesses)
         footprint = factory.footprint(accesses)
-        # While there is no such connection, the queue alone shows that the steps are disabled.
+        # If no ended connection has this number, the steps are disabled and read only `queue`.
         return factory.with_dynamic_footprint(
             steps, queue, lambda connections: footprint if find(connections) else absent
         )

@@ -113,13 +113,17 @@ class Node(Handlers):
         return True
 
     def _unretrieved_error(self) -> BaseException | None:
-        """Return an exception that violates `no_exception` if the network is now quiescent."""
+        """Return the exception of a failed task that nobody has awaited. A plain node has no tasks.
+
+        It violates the property `no_exception` once no protocol step can change the state.
+        """
         return None
 
     def send(self, to: str, message: Any, *, connection: int | None = None) -> None:
-        """Send a copy of `message`, as it is now, on this TCP connection or else on the newest.
+        """Send a copy of `message`, as it is now, to the node named `to`.
 
-        `to` is a node's name, or `IN_RANGE` for all that are linked to this node now.
+        `to=IN_RANGE` sends to all nodes that are linked to this one now. Over TCP, `connection`
+        selects the connection; the default is the newest.
         """
         handler_effects("send").send(to, message, connection)
 
@@ -232,7 +236,7 @@ class Effects(ABC):
 
     observes_send_order = False  # whether the order of sends to different nodes can matter
     precision: Caveats
-    references: Any  # the network's `References`, whose module imports this one
+    references: Any  # a `References`; importing that class here would be circular
 
     def __init__(self, name: str, timers: Mapping[str, Any] | Iterable[Any] = ()) -> None:
         self.name = name
@@ -263,7 +267,7 @@ class Effects(ABC):
         return canonical(value)
 
     def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
-        """Call a function of the checker, which the guards need not watch."""
+        """Call one of the checker's own functions, without the purity checks for user code."""
         return function(*arguments)
 
     def send(self, to: str, message: Any, connection: int | None = None) -> None:
@@ -346,7 +350,7 @@ def bound_handler(node: Node, event: str) -> Any:
 
 
 def names_attributes(value: object, stored: Collection[str]) -> bool:
-    """Return whether `value` is a name or a collection of names, of which one is in `stored`."""
+    """Return whether `value`, a name or a collection of names, includes a name in `stored`."""
     names = [value] if isinstance(value, str) else value
     if not isinstance(names, list | tuple | set | frozenset):
         return False
@@ -390,9 +394,10 @@ def with_effects(effects: Effects, event: str, function: Callable[..., T], *argu
 def initialize(
     effects: Effects, node: Node, args: tuple[Any, ...], kwargs: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Run `__init__` on a new node, or restart a crashed one with its durable attributes.
+    """Run `__init__` on a new node, or restart a crashed node.
 
-    Returns the initial values that the durable ones replaced.
+    Durable attributes keep their values from before the crash. Returns the initial values that were
+    discarded in their favour.
     """
     kind = type(node)
     before = attributes(node)
@@ -476,8 +481,9 @@ def call_query(effects: Effects, node: Node, query: str) -> Iterable[Any]:
 
 
 def list_query(effects: Effects, node: Node, query: str) -> list[Any]:
-    """Answer `query`: list the node's "actions" as snapshots, or its "timers" as (name,
-    seconds).
+    """List the node's actions or timers, depending on whether `query` is "actions" or "timers".
+
+    Actions are snapshots, and timers are (name, seconds) pairs.
     """
     result = call_query(effects, node, query)
     if not (items := take_bounded(result, f"{query}()", "items")) and not effects.timers:

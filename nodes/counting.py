@@ -17,9 +17,9 @@ from typing import Any
 from .errors import ModelError
 from .support.per_thread import PerThread
 
-COUNTING = PerThread[Any]()  # the `Ledger` of the running search, whose module imports this one
-# The name of a class attribute: a dict from each field that the class body sets with `counter` to
-# that call's `of=` argument.
+COUNTING = PerThread[Any]()  # the running search's `Ledger`; importing it would be circular
+# The class attribute that lists a class's counter fields. It maps each field's name to the `of=`
+# argument of its `counter` call.
 COUNTER_FIELDS = "__counters__"
 CALLS = count()  # advanced by each call of `counter`, to detect that a model uses it
 # The family (`of=`) of each `counter` call that returned a plain int, by file, code and offset.

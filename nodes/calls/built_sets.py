@@ -3,11 +3,11 @@
 A *built set* is made during the call, as `set(self.peers)` is, or is a constant. Sets stored in a
 node are handled by `values/sets.py` instead.
 
-The call first runs with the interpreter's orders, which shows whether it iterates over a built set
-at all. If so, it runs again for each order, and the different results become alternative outcomes.
+The handler first runs with Python's own set order. If it iterates over a built set, it runs again
+for each order, and the search explores every different result.
 
-These orders never get a model rejected, since it may be right with the interpreter's order alone.
-If the results cannot become outcomes, the first run counts, and the source line gets a warning.
+Sometimes those results cannot all be explored. The first run then counts, with a warning. This is
+never an error, since the handler may be correct in Python's own order.
 """
 
 from __future__ import annotations
@@ -47,12 +47,14 @@ class BuiltOrders:
         self.choices = choices
         self.default = default
         self.doubts_all = doubts_all
-        self.runs = 0  # counts the call's runs: one per sequence of its other choices
+        # How often the handler has run. A choice such as `choose` makes it run several times.
+        self.runs = 0
         self.has_assumed = False  # whether `doubts_all` would make a difference
         self.loops: set[tuple[str, Usage, int]] = set()  # each loop's place, usage and set size
         self.widths: list[int] = []  # the number of orders of each set
         self.chosen: dict[Hashable, int] = {}
-        self.met: dict[Hashable, dict[int, object]] = {}  # in this run: equal sets, by address
+        # The sets seen in this run, grouped by content and then keyed by `id`.
+        self.met: dict[Hashable, dict[int, object]] = {}
 
     def run(self, function: Callable[..., T], *arguments: Any) -> T:
         """Return `function(*arguments)`, with built sets iterating in these orders."""
@@ -105,7 +107,9 @@ class BuiltOrders:
         return given[position] if position < len(given) else self.default
 
     def alternatives(self) -> Iterator[tuple[int, ...]]:
-        """Yield each extension of `choices` that picks another order for one further set."""
+        """Yield the `choices` to try next. Each changes the order of one set beyond
+        `self.choices`.
+        """
         given = self.choices or ()
         taken = (*given, *(0,) * len(self.widths))
         for position in range(len(given), len(self.widths)):

@@ -1,12 +1,12 @@
 """Call the event handler of an immutable (*frozen*) node, and verify that it is a pure function.
 
-The search memoizes handlers, so each call is checked for mutation (`mutation.py`). It is also
-repeated to detect nondeterminism, unless its code rules that out (`guards/determinism.py`).
+The search caches what a handler returns. So the handler must not mutate anything, and must give the
+same result when it is called twice.
 
-If the input contains sets, the call is repeated on *views*: copies of the sets whose iteration
-order can be chosen (`values/all_orders.py`). Different results become alternative *outcomes*, each
-a pair (next node, sends). Sets that the handler builds itself (*built sets*, `built_sets.py`) are
-reordered too.
+A call has one or more *outcomes*, each a pair (next node, messages to send). If the handler
+iterates over a set, it is rerun in each order, and each different result is an outcome. For this,
+the input's sets are replaced by *views*, copies whose order can be chosen. Sets that the handler
+creates itself (*built sets*) are reordered by `built_sets.py`.
 """
 
 from __future__ import annotations
@@ -213,7 +213,7 @@ def outcomes_in_any_order(
         return len({frozenset(keyed(outcomes, is_strict)) for outcomes in results}) == 1
 
     def is_broadcast(results: list[list[Outcome]]) -> bool:
-        """Return whether the set order changes the order of the sends, but nothing observable."""
+        """Return whether two set orders give the same outcomes, up to a harmless order of sends."""
         are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
         return are_reordered and agree(results, where.event in MAY_ORDER)
 
@@ -236,7 +236,8 @@ def outcomes_in_any_order(
         if is_complete:
             raise order_error(where, "but must have a single result")
         raise order_error(where, f"which has more than {MAX_ORDERS} orders")
-    if not can_branch and not agree(results, is_strict=True):  # a visible order of sends
+    # The order of the sends differs, and matters.
+    if not can_branch and not agree(results, is_strict=True):
         note_sampled(places)
     # An empty list of outcomes means LATER.
     if any(results) and not all(results):
@@ -300,7 +301,10 @@ def frozen_timers(node: Any) -> Any:
 
 
 def listed_timers(node: Any) -> Any:
-    """Return `timers()` as {name: seconds} if it lists names. The caller refuses anything else."""
+    """Call `node.timers()`, and turn a list of names into {name: default seconds}.
+
+    The caller validates the result.
+    """
     timers = node.timers()
     if isinstance(timers, dict | str | Mapping) or not isinstance(timers, Iterable):
         return timers

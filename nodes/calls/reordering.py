@@ -19,8 +19,8 @@ from .built_sets import BuiltOrders
 
 T = TypeVar("T")
 MAX_COMBINATIONS = 150  # of set orders per call; a set of four and a set of three give 144
-# A call runs once per sequence of its other choices, such as `choose`, and each combination of
-# orders repeats all those runs. If there are more runs than this, no combination is tried.
+# Choices such as `choose` already make a handler run several times. If it runs more often than
+# this, no other set order is tried, since each order would repeat all those runs.
 MAX_OTHER_RUNS = 50
 MAX_RUNS = 1_000  # the total for one call, beyond which the combinations are sampled
 BROADCASTS = (Usage.BROADCAST, Usage.SENDING)
@@ -57,11 +57,10 @@ class Reordering(Generic[T]):
         return orders
 
     def try_orders(self) -> bool:
-        """Run the call in all combinations of set orders, or a sample. Return False for a
-        sample.
-        """
+        """Run the call in each combination of set orders. Return False if only a sample was run."""
         first = self.run()
-        # Loops that only send need no more orders if a reversal and a rotation change nothing.
+        # Shortcut for loops that only send messages: try a reversed and a rotated order. If the
+        # results stay the same, skip the remaining orders.
         if prod(first.widths) > 2 and self.only_broadcasts():
             self.run(default=1)
             self.run(default=2)
@@ -116,8 +115,8 @@ def in_built_orders(
     varies = len(tried.answers) > 1
     if varies and (not may_branch or frozenset() in tried.answers):
         return given_up
-    # The results in `native` should recur, unless the orders were only sampled. Otherwise our
-    # iterator itself changed the behaviour, as when the set changes during the loop.
+    # Trying all orders should reproduce the first run's results (`native`). If one is missing, our
+    # iterator has changed the handler's behaviour, e.g. because the loop modifies the set.
     lost = [result for result in native if key(result) not in tried.results]
     is_sample = varies and not tried.is_complete
     if lost and (not is_sample or any(isinstance(result, Exception) for result in lost)):

@@ -1,22 +1,20 @@
 """Represent ever-growing numbers, such as sequence numbers, so that a search can end.
 
-A protocol uses little of such a *counter*: its order, small gaps, perhaps its parity. So a search
-keeps only that much, its *resolution*, and replaces each counter by a symbolic `Number`.
-
-A Number is a known least value plus an unknown offset, its *slack*. Numbers on one *level* share a
-slack, so their differences are exact. Level 0 has no slack, and a higher level never has less than
-a lower one. If residues such as parity are kept, slacks are multiples of the modulus. Each *family*
-of comparable counters has its own slacks.
+A protocol rarely needs the exact value of such a *counter*. It needs to know which of two is
+larger, and perhaps a small difference or the parity. So the search replaces each counter by a
+symbolic `Number` that keeps only those facts. One Number stands for many ints, such as "7 or more".
 
 A check that passes with Numbers also holds for ints, because of three rules:
 
-1. An operation's answer counts only if it is the same for every slack (`number.py`). Otherwise the
-   `Ledger` records that a finer resolution is needed, or that the use is unsupported. Nothing is
-   raised, so the protocol cannot catch an error.
-2. What Python does without asking the Number, such as `type(n)`, is watched (`watching.py`).
-3. After each step, the counters are renumbered to small values, a *normal form* (`forms.py`). If
-   the form depends on the slacks, every possible form is explored.
+1. An operation must give the same answer for every int that the Number stands for (`number.py`).
+   Otherwise the `Ledger` records that more precision is needed, or that the use is unsupported.
+   Nothing is raised, since the protocol might catch it.
 
-By induction, the search visits the normal form of every real state. It may visit others too, so a
-failure counts only once it is reproduced with ints.
+2. Uses that bypass the Number's methods, such as `type(n)`, are detected (`watching.py`).
+
+3. After each step, the counters are renumbered to small values (`forms.py`). If several
+   renumberings are possible, all are explored.
+
+So the search visits every real state, in renumbered form. It may also visit states that cannot
+occur, so a failure counts only once it is reproduced with ints.
 """

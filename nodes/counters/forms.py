@@ -1,13 +1,15 @@
-"""Renumber the sequence numbers in a state to a *normal form*, so that states are finitely many.
+"""Renumber the sequence numbers in a state to small values, so that states are finitely many.
 
-A normal form keeps the numbers' order, and distances below `gap`. Any other distance is *open*: it
-only means "at least `gap`". Open distances split the numbers into groups, called *levels*. Each
-number is given as a *point*: (family of comparable numbers, level, least possible value).
+The result is a *normal form*. It keeps the numbers' order, and any distance below `gap`. A larger
+distance is *open*: it only means "at least `gap`". With a gap of 2, the numbers 7, 8 and 15 become
+0, 1 and "3 or more".
 
-With a gap of 2, the numbers 7, 8 and 15 become 0 and 1 on level 1, and 3 on level 2. If a step then
-adds one to the 8, the open distance shrinks. It may now be exactly 1, or still at least 2, so the
-next state has two normal forms. With only the second, a stale number could never catch up, and real
-bugs would pass.
+Suppose that a step then adds one to the middle number. Its distance to the largest may now be
+exactly 1, or still at least 2. So the next state has two normal forms. Both are needed, or a stale
+number could never catch up and real bugs would be missed.
+
+In the code, each number is a *point*: (family, level, least possible value). A family holds the
+numbers that may be compared. Each open distance starts a new level.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ def normal_forms(points: Iterable[Point], ledger: Ledger) -> list[dict[Point, Po
 
 
 def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]]:
-    """Return the normal forms of one family's sorted points, placing each above the previous."""
+    """Return the normal forms of the sorted points of one family."""
     modulus, floor = ledger.has.modulus, ledger.has.floor
     family, level, least = below = points[0]
     if floor is None:

@@ -33,14 +33,16 @@ MAX_FLOOR = 2048
 # Lower limits for refinements that are only guessed, and may not help at all.
 MAX_GUESSED_GAP = 8
 MAX_GUESSED_MODULUS = 4
-# How often one source line may raise `Resolution.floor` by comparing a counter with a constant.
-# After that, the "constant" is taken to be a plain int that keeps growing, and is refused.
+# How often one source line may increase `Resolution.floor`, the bound up to which counters are
+# exact. Comparing a counter with a constant increases it. If a line keeps doing so, its "constant"
+# is probably a growing int, and the comparison is refused.
 MAX_RISES = 6
 
 
 class Watched(IntEnum):
-    """Which hidden uses of counters, such as `type(n)`, are traced. Slow tracing starts on
-    demand.
+    """Which uses of counters are traced, such as `type(n)` or a dict lookup.
+
+    Tracing is slow, so it starts only when needed.
     """
 
     NOTHING = 0
@@ -51,26 +53,30 @@ class Watched(IntEnum):
 class Resolution(NamedTuple):
     gap: int = 1  # smaller distances between counters are exact; others mean "at least `gap`"
     modulus: int = 1  # the remainder of a counter modulo this number is exact
-    floor: int | None = None  # numbers up to it are exact; None if no constant is ever compared
+    # Counters up to this value are exact. None if no counter is compared with a constant.
+    floor: int | None = None
     watched: Watched = Watched.NOTHING
 
 
 class Ledger:
-    """The resolution that one search `has`, the resolution that it `needs`, and its refusals.
+    """Records one search's precision (`has`), the precision it `needs`, and unsupported uses.
 
-    A memoized call does not report its needs again, so a new ledger requires empty memo tables.
+    Start a new ledger with empty caches, since a cached call does not report its needs again.
     """
 
     def __init__(self, has: Resolution | None = None, rises: Iterable[str] = ()) -> None:
         self.has = self.needs = has or Resolution()
         self.refused: dict[str, None] = {}  # such as "model.py:7 multiplies a counter"
         self.families: set[str] = set()
-        self.increments: dict[int, str] = {}  # by size, the first place that adds or subtracts it
+        # For each amount added to or subtracted from a counter, the first source line that does so.
+        self.increments: dict[int, str] = {}
         self.subtraction = ""  # the last source line that subtracted two counters
         self.earlier_rises = [*rises]  # the places that have raised the floor, once per search
         self.rises: set[str] = set()
         self.is_running = False  # whether the protocol's code is running, not the checker's
-        self.texts: list[str] = []  # refusals for formatting a counter; void if a property fails
+        # Refusals for turning a counter into text. They are dropped if the call is a failing
+        # property, whose message may show a counter.
+        self.texts: list[str] = []
         self.scanned: dict[object, int] = {}  # the size of each `Scan` when last inspected
         self.watch = OperandWatch(self.refuse, self.has.watched is Watched.TABLES)
 

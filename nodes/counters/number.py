@@ -1,10 +1,11 @@
 """Define `Number`, the symbolic stand-in for an ever-growing int such as a sequence number.
 
-A Number is a known least value plus an unknown offset, the *slack* of its *level*. Slacks never
-fall as the level rises. Level 0 has no slack; a Number with slack is *open*.
+A Number is a known least value plus an unknown offset, its *slack*. For example, "7 or more" is 7 +
+slack. Numbers on the same *level* share one slack, so their differences are exact. A higher level
+has at least as much slack as a lower one. Level 0 has none; all other Numbers are *open*.
 
-Operations answer as if every slack were 0. If another slack could change the answer, they tell the
-search's `Ledger`, which requests more precision (a finer *resolution*) or records a refusal.
+Operations answer as if every slack were 0. If the real answer could differ, they tell the search's
+`Ledger`. It then requests more precision (a finer *resolution*), or records the use as unsupported.
 """
 
 from __future__ import annotations
@@ -35,6 +36,9 @@ class Formula(NamedTuple):
     """The value of a Number: `known + slack[plus] - slack[minus]`, for levels `plus` and `minus`.
 
     A counter has only `plus`, its negation only `minus`, and the difference of two has both.
+
+    Each family of comparable counters has its own slacks. Slacks are multiples of the resolution's
+    modulus, so a remainder such as the parity stays exact.
     """
 
     family: str
@@ -253,10 +257,10 @@ def value_of(number: Number, what: str) -> int:
 
 
 def shown(number: Number, what: str) -> int:
-    """Return the least value, for use in a text.
+    """Return the Number's least value, to be put into a string.
 
-    If the Number is open and the text may be more than a log or error message, note that in the
-    ledger.
+    For an open Number this is a guess. The ledger is then told, unless the string only goes into a
+    log or an error message.
     """
     ledger = COUNTING.value
     is_guess = ledger is not None and ledger.is_running and number._formula.is_open
@@ -324,8 +328,8 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
     if (ledger := COUNTING.value) is None:
         return
     plus, minus = uncancelled((a.plus, b.minus), (a.minus, b.plus))
-    # Each slope is the change in `a - b` if the slack of one level, and so of all higher levels,
-    # grows by 1. The signs show whether `a - b` is unbounded above or below.
+    # Find out whether `a - b` can grow or shrink without bound. A level's slope is the change in `a
+    # - b` when the slacks of that level and all higher levels grow by 1.
     slopes = [
         sum(map(level.__le__, plus)) - sum(map(level.__le__, minus))
         for level in filter(None, plus + minus)

@@ -1,9 +1,9 @@
-"""Perform the `==` tests on symbolic counters that a set or dict skips because the hashes differ.
+"""Detect set and dict lookups whose answer is uncertain because a key is a symbolic counter.
 
-A counter `n` may stand for many ints; it is then *open*. `n in {1000}` never compares n with 1000,
-and `{n: 1}.get(1000)` does not even ask n for its hash. The set or dict (*table*) answers "not
-equal", which is wrong if n may be 1000. So these functions evaluate the skipped `==`, only for its
-side effect: it tells the search's `Ledger` if the answer is uncertain.
+A symbolic counter `n` may stand for many ints, such as "7 or more"; it is then *open*. Its `==`
+tells the search's `Ledger` when an answer is uncertain. But a set or dict (a *table*) skips `==` if
+the hashes differ. So `n in {1000}` is silently false, although n may be 1000. These functions
+perform the skipped comparisons, only so that the ledger learns of them.
 """
 
 from __future__ import annotations

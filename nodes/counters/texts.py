@@ -36,9 +36,10 @@ def is_harmless(reader: ast.AST | None, frame: FrameType) -> bool:
 
 @lru_cache(1024)
 def readers_at(code: CodeType, file: str, offset: int) -> list[ast.AST | None]:
-    """Return the display calls, `raise`s and `assert`s that get the text made at `offset`.
+    """Return the syntax nodes that use the string built by the instruction at `offset`.
 
-    The text is followed through one local variable. None stands for any other use.
+    Each is a call such as `print`, a `raise` or an `assert`. Any other use gives None. The string
+    is followed through one local variable.
     """
     usage = set_usage()
     for node, parents in usage.syntax_at(code, offset):
@@ -52,7 +53,7 @@ def readers_at(code: CodeType, file: str, offset: int) -> list[ast.AST | None]:
 
 
 def reader_of(node: ast.AST, parents: dict[ast.AST, ast.AST]) -> ast.AST | None:
-    """Return the call that only shows an expression, or the statement that raises it."""
+    """Return the `print`-like call, `raise` or `assert` that displays `node`, or None."""
     call: ast.Call | None = set_usage().display_of(node, parents)
     while isinstance(parents[node], ast.expr | ast.keyword):
         node = parents[node]

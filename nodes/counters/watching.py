@@ -198,7 +198,7 @@ class OperandWatch:
                     self.refuse(f"may call {name}() on a counter")
 
     def observe_lookups(self, function: Any, arguments: list[Any]) -> None:
-        """Compare the keys that a call of C code may look up in a set or dict without `==`."""
+        """Perform the key comparisons that a C function's set or dict lookups may skip."""
         name = getattr(function, "__name__", "")
         owner, *others = arguments
         if name in KEY_METHODS and others:
@@ -270,7 +270,10 @@ def operand_count(op: Instruction) -> int:
 
 
 def probe_name(function: Any) -> str | None:
-    """Return the name of a probe, or of a method of int or float, which accepts no Number."""
+    """Return the name of `function` if it can tell a Number from an int, or else None.
+
+    Besides the probes, this covers methods such as `int.__add__`, which reject a Number.
+    """
     if function is Number.__hash__:
         return "hash"
     if type(function) in (SlotMethod, type(int.__add__), type(int.to_bytes)):

@@ -89,8 +89,8 @@ MODEL_PACKAGES = (
     "roamcheck.checker.papers.variants.linking",
     "roamcheck.checker.papers.variants.supervision",
 )
-# The methods of stdout and stderr that may do I/O even if the user wrote them. So may signal
-# handlers, log handlers and functions wrapped by `as_callback`.
+# These methods of stdout and stderr may do I/O, even in a stream class of the user's. Signal
+# handlers, log handlers and functions wrapped by `as_callback` have the same permission.
 STREAM_METHODS = ("write", "flush")
 # The import system may do I/O: it writes bytecode, and a library may fill a cache or probe the
 # machine as it loads. Only the top-level code of a user's own module stays under test.
@@ -123,7 +123,7 @@ class Stopped(Interruption):
 
 
 class Caller(NamedTuple):
-    """Where the code under test started the present call, and through which standard function."""
+    """The source line and the standard-library function that led to an intercepted operation."""
 
     function: str  # the standard function that it called; "" if it called the refused one directly
     place: str
@@ -158,11 +158,11 @@ class ThisThread(threading.local):
 
 THIS_THREAD = ThisThread()
 BLOCKS: list[Block] = []  # of all threads
-# Set once the host program may have opened a library with ctypes. That ctypes is imported does not
-# show this, since the checker imports it too.
+# Set once the host program may have opened a library with ctypes. Looking for ctypes in
+# `sys.modules` would not do, since the checker imports it too.
 HOST_USES_CTYPES = threading.Event()
 LOCK = threading.RLock()
-LOWERING = ExitStack()  # undoes what the first of the blocks has installed
+LOWERING = ExitStack()  # removes the barrier, which the first block installs
 
 
 @contextmanager
@@ -230,10 +230,10 @@ def as_callback(function: Callable[[T], None] | None) -> Callable[[T], None] | N
 
 
 def keep_finalizable(reachable: Mapping[int, object]) -> None:
-    """Keep alive for ever the objects made during the check that have a user's `__del__`.
+    """Keep new objects alive for ever if their class has a user-written `__del__`.
 
-    Otherwise `__del__` could run after the barrier is removed. `reachable` has, by address, the
-    classes and objects that the model had before the check.
+    Otherwise `__del__` could run after the barrier is removed. `reachable` maps addresses to the
+    classes and objects from before the check. Any other object is new.
     """
     classes = (value for value in reachable.values() if issubclass(type(value), type))
     kinds = {kind for kind in classes if stored_attribute(kind, "__del__") and is_user_code(kind)}
@@ -604,7 +604,9 @@ def code_of(handler: object) -> CodeType | None:
 
 
 def find_caller(frame: FrameType | None) -> Caller:
-    """Return the line under test that led to `frame`. For a library's line, add the user's too."""
+    """Return the user's source line that led to `frame`, and any library line that it went
+    through.
+    """
     standard = None  # the function of the standard library that the line calls
     places: list[str] = []
     namespace = None

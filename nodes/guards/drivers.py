@@ -37,8 +37,8 @@ GRPC_CALLS = """Channel AioChannel AioServer Server.add_http2_port Server.start
     AioChannel.close AioServer.add_insecure_port AioServer.add_secure_port AioServer.start"""
 KAFKA = "confluent_kafka.cimpl:"
 KAFKA_CLIENTS = ("Producer", "Consumer", "ShareConsumer", "_AdminClientImpl")
-# Kafka methods that are stopped even through a reference taken at import. Each uses up one of the
-# limited C trampolines in `native/interception.h`.
+# Kafka methods that are intercepted in C, so that even a reference saved at import is stopped. Keep
+# the list short: `native/interception.h` can intercept only a fixed number of functions.
 KAFKA_CALLS = "Producer.produce Producer.produce_batch Consumer.commit Consumer.subscribe"
 ZMQ_SOCKETS = ("zmq.backend.cython._zmq:Socket.", "zmq.backend.cython.socket:Socket.")  # since 26
 ZMQ_LAST_ENDPOINT = 32

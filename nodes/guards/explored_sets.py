@@ -32,8 +32,8 @@ class ExploredScope(Scope):
     `scan` has all reachable code, `kinds` are the node classes, and `outside` has the properties
     and moves. At the source lines in `unsettled`, only a sample of the orders was run.
 
-    A library's code counts as explored only if it is in `executed`, the code that class nodes have
-    run. In a large library, names do not show who else may call a function.
+    Library code keeps its warning unless a `Node` subclass has run it (`executed`). A large
+    library's other callers cannot be found by name.
     """
 
     def __init__(

@@ -27,7 +27,9 @@ class FrozenWrites:
 
     def __call__(self, arguments: dict[str, Any]) -> bool | str:
         nodes = [node for name, node in arguments.items() if name != "net"]
-        if self.reads_all_nodes:  # in every call, as the engines record which slots it reads
+        # Read the nodes even in calls that are not sampled, since the search records which parts of
+        # the state a property reads.
+        if self.reads_all_nodes:
             nodes += arguments["net"].nodes.values()
         self.calls += 1
         if self.calls > FIRST_SAMPLES and self.calls % SAMPLE_INTERVAL:

@@ -3,9 +3,9 @@
 This covers the handlers of immutable nodes, the environment's moves, and properties (the conditions
 to check).
 
-Doubtful code may get a *trial* (`trial.py`) instead of an error: some calls are repeated, and must
-give the same results. Trials are granted more often here than for `Node` subclasses, e.g. to a
-property that fills a table, a library with a cache, or a handler that reads a file or a clock.
+Some code looks impure but may be harmless, such as a library with a cache or a handler that reads a
+file. Such code gets a *trial* (`trial.py`) instead of an error: some calls are repeated, and must
+give the same results.
 """
 
 from __future__ import annotations
@@ -46,12 +46,13 @@ if native.is_built():
     from roamcheck.native import extension
 
 T = TypeVar("T")
-# Code that looks pure still runs under the profile hook on this many first calls, and then at
-# intervals, in case it reaches code that the static scan missed.
+# How many initial calls run under the profile hook even if the code looks pure. Later calls do so
+# at intervals. This catches code that the static scan missed.
 FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
-# A call that reads a clock or draws a random number is repeated this often at once, before varying
-# results can make the search endless. A coin toss passes all repetitions once in 65,536 times.
+# How often to repeat a call that has read a clock or drawn a random number. This happens at once,
+# since varying results could make the search endless. A coin toss gives the same result in all
+# repetitions only once in 65,536 times.
 REPETITIONS = 16
 REPEATED_READINGS = 64
 # Types of plain data. Code that changes such an object is clearly keeping state in a variable.
@@ -104,10 +105,10 @@ class FunctionGuards(Guards):
         return self.shared.traits.can_unfreeze
 
     def add_input(self, encoding: str) -> bool:
-        """Start to watch the classes, functions and standard-library objects in a call's input.
+        """Watch the classes, functions and standard-library objects in a call's input for changes.
 
-        `encoding` is the input as `identity` encodes it. Returns whether the call could change that
-        input, or the shared state that is compared after every call.
+        `encoding` is the input, encoded by `identity`. Returns whether the call could mutate its
+        input, or any shared object that is compared after every call.
         """
         if not has_only_serials(encoding, self.serials):
             serials = SERIAL.findall(encoding)
@@ -224,8 +225,8 @@ class FunctionGuards(Guards):
         return module_origin(package) is Origin.LIBRARY and package not in own
 
     def verify(self, others: Collection[Guards] = ()) -> None:
-        # The `frequent` objects were unchanged after the last call, and this code cannot change the
-        # `inert` ones. So a change in either came from other code, and gets a trial, not an error.
+        # The guarded code cannot have changed these objects: `frequent` ones were compared after
+        # its last call, and it cannot modify `inert` ones. So a change gets a trial, not an error.
         self.admit_all([*self.shared.frequent, *self.shared.inert])
         super().verify(others)
 

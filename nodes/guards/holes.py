@@ -175,9 +175,11 @@ def find_order_holes(
 ) -> Iterator[CodedWarning]:
     """Yield warnings for uses of `hash` and `type`, and for sets checked in only one order.
 
-    `watched` has the addresses of the library code whose execution is tracked, and `executed` of
-    the code that has run. Untracked library code is inspected if a call names it. A large library
-    gets a warning instead, since a few names there lead to nearly all functions.
+    This inspects the user's code, and the library code that has run (`executed`). Only code in
+    `watched` is known to have run or not. Both hold addresses.
+
+    Other library functions are inspected if the inspected code names them. In a large library that
+    would include nearly every function, so the library gets a warning instead.
 
     `wording` replaces `describe`. For the other parameters, see `SetFlow`.
     """
@@ -237,7 +239,7 @@ def library_callees(callers: Iterable[Compiled], candidates: Iterable[Compiled])
 
 
 def describe(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
-    """Yield the warnings, given the places by template, and the risky names in unreadable code."""
+    """Yield a warning for each kind of hole in `places`, and for risky code that has no source."""
     for template, where in places.items():
         if where:
             yield template.reworded(template.format(format_places(where)))

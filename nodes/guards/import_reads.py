@@ -39,9 +39,8 @@ def node_code(
 ) -> list[Compiled]:
     """Return the part of the `scanned` code that nodes may run.
 
-    The scan includes every method of each class that it meets, even a settings constructor that
-    only the import called. So a method outside the node classes counts only if it has run, or if
-    code that counts names it.
+    The scan has too much: every method of each class, even one that only the import called. So a
+    method outside the node classes is kept only if it has run, or if other kept code names it.
     """
     classes = {base.__qualname__ for kind in kinds for base in kind.__mro__}
     found: list[Compiled] = []
@@ -119,9 +118,7 @@ class Reader(ImportFlow):
         self.name_parts(value, module, f"{variable}.")
 
     def is_in_use(self, owner: Value, name: object, part: Value) -> bool:
-        """Return whether `owner` is reachable by nodes, and its attribute differs between
-        processes.
-        """
+        """Return whether nodes can reach `owner`, and its attribute `name` varies by process."""
         whole = derived([part], with_objects=False)
         if not (whole.content or whole.order):
             return False
@@ -138,9 +135,9 @@ class Reader(ImportFlow):
     def sources_read(self, functions: Sequence[Function]) -> list[Source]:
         """Return every source that the functions use.
 
-        A value keeps only one source, so `(PID, SECRET)` shows only that of `PID`, which the user
-        may accept. So the code is read again without the sources found, until no new source
-        appears.
+        One pass can miss some, since a value records only one source: `(PID, SECRET)` records that
+        of `PID`. The user may accept `PID` and must still hear of `SECRET`. So each further pass
+        ignores the sources found so far, until no new source appears.
         """
         varying = {v: (v.content, v.order) for v in self.named if v.content or v.order}
         found: list[Source] = []
@@ -203,9 +200,7 @@ class Reader(ImportFlow):
 
     @override
     def branch(self, test: Value, blocks: Sequence[Sequence[ast.stmt]], scope: Scope) -> None:
-        """Interpret the branches, ignoring set order in `test`, since order cannot affect its
-        truth.
-        """
+        """Interpret the branches. Set order is ignored in `test`: it cannot make a value false."""
         super().branch(Value(content=test.content), blocks, scope)
 
     @override
@@ -263,7 +258,10 @@ def takes_self(function: Function) -> bool:
 
 
 def is_related(holder: Value, kind: type) -> bool:
-    """Return whether `self` in a method of `kind` may be `holder`, or an instance of `holder`."""
+    """Return whether `kind` is a subclass or a base of `holder`'s class.
+
+    If `holder` is itself a class, it is compared directly.
+    """
     real = holder.real if holder.definition else type(holder.real)
     if holder.real is UNKNOWN:
         real = holder.bases[0].real if holder.bases else None

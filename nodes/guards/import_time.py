@@ -80,7 +80,7 @@ class ImportTime:
 
 
 def clock_name(cause: str) -> str | None:
-    """Return the clock that a source reads, if any, as `harmless` names it: "datetime.now"."""
+    """Return the clock's name, such as "datetime.now", if `cause` is a call of a clock."""
     name = ".".join(cause.removesuffix("()").split(".")[-2:])
     return name if reads_clock(name) else None
 

@@ -82,8 +82,8 @@ def may_write(*_: object) -> bool:
 def is_shared(writer: object, *_: object) -> bool:
     """Return whether `writer` is reachable from the user's globals or the handler's closure.
 
-    A writer hides where its data goes. If the handler created it, it has passed the other rules,
-    and writes to no real file. A writer that was created at import may write to one.
+    Such a writer may date from import time, and so may write to a real file. A writer that the
+    handler creates is safe, since other rules stop it from opening a real file.
     """
     frames = [frame for frame in calling_frames() if origin_of(frame.f_globals).is_checked]
     handler = frames[-1]

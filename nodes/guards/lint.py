@@ -183,8 +183,8 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
                 f"{method} is never called; did you mean {event}?", code, subject=method
             )
             continue
-        # Two cases need no warning. A missing required handler is an error once its event occurs.
-        # And the base class that has the real handler may call this method as a hook.
+        # Skip the warning if the missing handler is required, since its event will raise an error
+        # anyway. Also skip it if the base class with the real handler may call this method.
         is_harmless = event in REQUIRED_HANDLERS if missing else name in Mentions(owners[event])
         if fits and not is_harmless:
             yield LintProblem(
@@ -232,7 +232,7 @@ def has_actions(kind: type) -> bool:
 
 
 def ignored_settings(node: Any, stored: Collection[str]) -> Iterator[str]:
-    """Yield each of "ignore" and "stubs" that the node defines as if it were a `Node` setting."""
+    """Yield "ignore" and "stubs", each if the node seems to use it as the `Node` setting."""
     if names_attributes(value_of(node, "ignore"), stored):
         yield "ignore"
     if is_stub_table(value_of(node, "stubs")):

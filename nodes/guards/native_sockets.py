@@ -1,15 +1,14 @@
 """Keep C libraries, such as database drivers, off the real network during a check.
 
-Python cannot see their socket calls, and no list of drivers would be complete. But all drivers end
-up in a few functions of the C library, such as `connect`. A library calls each through a *slot*
-that holds the function's address, and this module writes a replacement there (see `linkage.py`). A
-library that never makes such a call is not affected.
+Python cannot see their socket calls. But every driver ends up in a few functions of libc, such as
+`connect`. A library calls each through a *slot* that holds the function's address. This module
+*diverts* the library by writing the address of a replacement there (see `linkage.py`).
 
 No exception can pass through C code. So a forbidden call fails as if the network were down, and the
 exception is raised as soon as the library returns to Python.
 
-After the check, each slot gets its former value back. A library stays diverted if a call by one of
-its own threads was refused, since that thread still has the model's work queued and will retry.
+After the check, the slots are restored. But a library stays diverted if one of its own threads was
+refused a call, since that thread will retry.
 """
 
 from __future__ import annotations
@@ -94,8 +93,8 @@ class NativeSockets:
         self.callers: dict[int, str] = {}  # the library of each replacement, by its address
         self.passing: set[int] = set()  # the threads that are within an allowed call
         self.marks = cycle(MARKS)
-        # The mark that threads started by this check inherit: an unusual Linux timer slack (see
-        # `native_threads.py`). None if they cannot be told apart.
+        # An unusual value of Linux's timer slack, which identifies the threads that this check
+        # starts: they inherit it (see `native_threads.py`). None if they cannot be identified.
         self.mark: int | None = None
         self.older_threads: set[str] = set()
         self.models: dict[int, object] = {}  # by address
@@ -158,11 +157,10 @@ class NativeSockets:
             libc.write(address, self.replacement(name, LATE_LIBRARY, ORIGINALS[name]) - libc.base)
 
     def fill(self, shared: SharedObject) -> None:
-        """Point a library's slots at replacements if it `is_foreign`, or else at the real
-        functions.
+        """Point a library's slots at our replacements, or at the real functions if it is exempt.
 
-        Exempt libraries need this too: the linker would fill their unused slots from the C
-        library's symbol table, which is diverted.
+        An exempt library cannot be left alone. The linker would fill its unused slots from libc's
+        symbol table, which now holds our replacements.
         """
         for name, address in slots(shared, NAMES):
             if self.is_kept(shared, address) or (name in WRITES and TLS_LIBRARY not in shared.path):

@@ -1,13 +1,12 @@
-"""Warn if a property (a condition to check) reads a log or other outside object that handlers
-change.
+"""Warn if a property (a condition to check) reads data that handlers change outside the nodes.
 
-Handlers may change a log, a mock, or a global that the user has declared `harmless`. No state
-includes such an object, so it mixes the effects of all executions that the search has tried. A
-memoized property does not even see it change. A log stays empty, since a check hides the handlers'
-output.
+Examples are a log, a mock, and a global that the user has declared `harmless`. Such an object is
+not part of the model's state, so it mixes the effects of all executions tried so far. A property
+whose result is cached does not even see it change. And a log stays empty, since a check hides the
+handlers' output.
 
-A property may share a cache with the handlers, though. So if the property fills the object too,
-some of its calls are repeated (`trial.py`), and only a different result leads to a warning.
+Sharing a cache with the handlers is fine, though. So if the property also writes to the object,
+some of its calls are repeated (`trial.py`). It gets a warning only if a result differs.
 """
 
 from __future__ import annotations
@@ -36,8 +35,8 @@ NAMESPACES = (type, ModuleType, CellType)  # a change to these is an assignment 
 class FullScan(Scan):
     """A `Scan` that also enters `harmless` variables and the objects that collect log records.
 
-    Given `names`, it enters no code, and follows only those attributes of plain objects that are in
-    `names`.
+    If `names` is given, the scan skips code. On plain objects, it then follows only those
+    attributes.
     """
 
     def __init__(
@@ -98,8 +97,8 @@ class OutsideReads:
 
     def __init__(self, guards: FunctionGuards) -> None:
         self.guards = guards
-        # If any variable is `harmless`, scan large libraries now too, since a change shows only
-        # against contents recorded earlier. Logs need no such record.
+        # Detecting a change to a `harmless` variable needs its earlier contents. So if there is
+        # such a variable, scan even large libraries right now. Logs need no earlier contents.
         self.scan = FullScan(lazy_beyond=None if guards.shared.harmless else guards.kinds)
         for function in guards.kinds:
             self.scan.add("", function)

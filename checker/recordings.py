@@ -77,9 +77,9 @@ def load_recording(
 
 
 def released_states(step: TraceStep) -> Iterator[tuple[State, str]]:
-    """Yield each state that an older release's bug may have produced in this step.
+    """Yield the states that older, buggy releases may have recorded for this step.
 
-    Each comes with a description of the fix.
+    Each comes with a description of the bug's fix.
     """
     # Slow to import.
     from roamcheck.model.papers.aodv_corrections import CORRECTION, former_aodv_state
@@ -206,7 +206,7 @@ def load_for_logs(folder: Path, target: Target | None = None, **options: Any) ->
         raise UsageError("logs are validated in the real world; load the model with world='real'")
     path = folder / LOG_MANIFEST
     manifest = read_manifest(path, formats.NETWORK, unmarked_ok=True)
-    # Without that manifest, the logs are of a TOML scenario, not of a Python network.
+    # Logs without a network manifest come from a TOML scenario, not from a Python network.
     if manifest is None:
         stored = folder / formats.SCENARIO_MANIFEST
         if target is None and not stored.is_file():

@@ -34,8 +34,9 @@ from roamcheck.nodes.support.records import record
 from .reader import NodeLog
 
 MADE_UP = -1  # A node's count of readings becomes this once it takes a reading that its log lacks.
-# Only timer durations that are multiples of this many microseconds determine the length of a tick.
-# Others may be `deadline - now`, and could need a million ticks per second.
+# In microseconds. The simulated clock's tick is chosen to fit only timer durations that are
+# multiples of this. A computed duration, such as `deadline - now`, could need a million ticks per
+# second.
 ROUND_DURATION = 10_000
 
 

@@ -3,9 +3,9 @@
 Trying every step everywhere would enumerate all interleavings. So steps are tried in stages: first
 those that the next log lines name, then other steps that must happen, and then faults.
 
-Often one node's next line matches steps that other nodes cannot affect. Only those steps (a
-*persistent set*) are then tried, since taking them later would match no more. A *greedy* search
-treats nearly all steps of a single node that way, and so may miss an execution.
+Often other nodes cannot affect the steps that match one node's next line. Then only those steps (a
+*persistent set*) are tried, since delaying them gains nothing. A *greedy* search assumes that
+nearly all local steps are independent, and so may miss an execution.
 """
 
 from __future__ import annotations
@@ -86,11 +86,10 @@ class StepSelector(Matcher):
         self.commuting_steps = {n for n, step in enumerate(model.steps) if self.commutes(step)}
 
     def commutes(self, step: Step) -> bool:
-        """Return whether a greedy search takes the step as soon as it matches.
+        """Return whether a greedy search takes the step as soon as it matches a log line.
 
-        That holds for most steps of a single node, including those in which it learns of a TCP
-        connection or of its end. Without unlogged faults, it also holds for noticing a broken link,
-        and for a move that reads neither a channel nor the environment's state (ENVIRONMENT_SLOT).
+        Such a step is assumed to commute with other nodes' steps. Most steps that involve only one
+        node qualify.
         """
         if self.has_fault_model:
             is_tcp_event = self.is_tcp and step.action in ("notice", "learn")
@@ -143,9 +142,10 @@ class StepSelector(Matcher):
         return [match for entry in lines for match in self.logged_matches(cursor, *entry)]
 
     def persistent_sets(self, cursor: Cursor, is_greedy: bool) -> Iterator[list[Match]]:
-        """Yield sets of steps such that trying only one set misses no matching execution.
+        """Yield sets of steps to try next. Any one set is enough to find a match, if there is one.
 
-        With `is_greedy`, that is merely assumed of all `commuting_steps`.
+        `is_greedy` gives up that guarantee: it assumes that all `commuting_steps` are safe to take
+        first.
         """
         if self.is_timed:
             return  # no step commutes with a tick
@@ -180,11 +180,10 @@ class StepSelector(Matcher):
         return [*first.values()]
 
     def is_independent(self, cursor: Cursor, node: str, line: LogLine) -> bool:
-        """Return whether a step that matches `line`, the next of `node`, may precede other nodes'.
+        """Return whether `node` can take the step for its next log `line` before other nodes move.
 
-        The order may matter if the node has link requests queued (the slot "wish"). For a delivery
-        ("take") it may also matter if a partition can block the channel or, over tcp, if another
-        connection could be the source.
+        The order may matter if the node has queued link requests (the slot "wish"). A delivery
+        ("take") may also depend on a partition, or on which TCP connection carried the message.
         """
 
         def value(name: SlotName) -> object:

@@ -46,8 +46,8 @@ def find_replacements(
 def is_recorded(search: LogSearch, match: LogMatch, prop: Property) -> bool:
     """Return whether the logged state changes prove `prop` violated in every interleaving.
 
-    They determine each state of a single node, and the last state of all nodes. So they can refute
-    an invariant that reads one node, or an "eventually always" at the end of the run. `match` is an
+    The logs show each node's own states, but not how they interleave. That is enough to refute an
+    invariant about one node. The final states can also refute an "eventually always". `match` is an
     execution that agrees with the logs.
     """
     slot = search.layout.slot
@@ -122,10 +122,10 @@ class SatisfyingFrontier(Frontier):
         return None if monitor.findings else (super().key(visit), frozenset(monitor.waiting))
 
     def may_reorder(self, cursor: Cursor, match: Match) -> bool:
-        """Return whether the step may go first, since it changes nothing that the property reads.
+        """Return whether the step can be reordered without affecting the property.
 
-        That is never so for a property of quiescent states, since the order decides which states
-        are quiescent.
+        The step must change nothing that the property reads. A property of quiescent states allows
+        no reordering, since the order decides which states are quiescent.
         """
         # The channels that the step takes from or sends on.
         changed = {self.search.model.steps[match.step].footprint.takes, *match.context.sent}

@@ -31,13 +31,14 @@ class LogWriter:
     def open(self, path: Path) -> None:
         self.path = path
         self.file = path.open("ab", buffering=0)
-        self.version = -1  # the marker declares at least this index in VERSIONS
+        # The newest log format that a written line has needed, as an index into VERSIONS.
+        self.version = -1
 
     def write(self, line: bytes) -> None:
-        """Hand a line to the operating system.
+        """Write a line to the log, without buffering.
 
-        The first line, and one that may need a newer format, go through `append_log`, which writes
-        the format marker. An unbuffered write may be partial, hence the loop.
+        The first line goes through `append_log`, which records the format version in the file. So
+        does a line that may need a newer version. The loop handles partial writes.
         """
         if (needed := VERSIONS.index(required_format(line.decode()))) > self.version:
             self.version = needed

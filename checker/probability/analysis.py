@@ -49,13 +49,13 @@ if TYPE_CHECKING:
 OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit")  # `reduce` has no effect
 DEFAULT_MAX_STATES = 5_000_000
 GRAPH_BYTES = 800  # the memory per state for its edges and the solver's arrays
-# The first test of whether the search can stop comes after this much `LossSearch.work`, or after
+# When to test for the first time whether the search can stop: after this much `LossSearch.work`, or
 # this many layers. A layer holds the states that need the same number of losses.
 FIRST_TEST_WORK = 150_000
 FIRST_TEST_LAYERS = 32
-# An entry {n: p} lets a search with over n states stop once the unexplored states are reached with
-# probability below p. Otherwise a result of 0 would never be final, having no significant digit.
-# The solver itself resolves nothing below 1e-280.
+# Maps a number of states to a probability. A larger search may stop if reaching an unexplored state
+# is less likely than that. Without this rule, a result of 0 would never be precise enough. The
+# solver itself resolves nothing below 1e-280.
 NEGLIGIBLE = {0: 1e-250, 50_000: 1e-30, 500_000: 1e-12}
 SETTLED = "further losses are too unlikely to matter"
 NO_GOALS = "a goal is about some execution, not about each one"
@@ -330,8 +330,8 @@ class AnalysisRun:
                 found = self.enter(index, prop)
                 for lower, upper in (found.min_bounds, found.max_bounds):
                     harmless = max(negligible, PRECISION / 10 * (lower or upper))
-                    # A state constraint also widens the bounds, and more states do not help then.
-                    # So go on only if the unexplored part is likely enough.
+                    # Go on only if an unexplored state is likely enough to be reached. Wide bounds
+                    # may instead come from a state constraint, and then more states do not help.
                     if upper - lower > harmless and estimates.unexplored(rates) > harmless:
                         return False
         return True

@@ -1,16 +1,15 @@
-"""Tighten the bounds on probabilities by bisection, in cycles of states that are rarely left.
+"""Tighten the bounds on probabilities by bisection, where ordinary iteration is too slow.
 
-Each state's value is its probability of reaching a goal. A *sweep* recomputes every value once from
-those of its successors. In a rarely left strongly connected component (SCC), sweeps converge too
-slowly.
+Each state's value is its probability of reaching a goal. A *sweep* recomputes every value from
+those of its successors. Sweeps converge slowly in a strongly connected component (SCC) that is
+rarely left.
 
-So we guess values near the middle of the bounds. If a sweep lowers none of them, more sweeps would
-raise them to the solution, so the guess is a lower bound. Upper bounds are tested likewise. If the
-states mix quickly, a few sweeps suffice, however rarely the SCC is left.
+So we guess values near the middle of the bounds, and sweep. If no value falls, the guess is a lower
+bound. If none rises, it is an upper bound. A few sweeps suffice if the SCC's states mix quickly.
 
-A sweep may move a value by only 1e-18, which a float near 0.5 would lose. So values are stored as
-differences from that of an often visited state, which leaves the equations valid. Differences from
-the median would be too large, since most states are reached only after several losses.
+A sweep may move a value by only 1e-18, which a float near 0.5 would lose. So we subtract an often
+visited state's value from all values, which leaves the equations valid. Subtracting the median
+would leave too much, since most states are reached only after several message losses.
 """
 
 from __future__ import annotations

@@ -47,8 +47,8 @@ def effects_of_loss(
     slot = layout.slot[channel]
     if layout.policy.is_fifo and any(len(queue) > 1 for queue in values(search, slot, states)):
         yield "unblock the next message"
-    # A disconnect returns a waiting message to its sender, but not a lost one. So the sender can
-    # tell, even without `return_lost`.
+    # On a disconnect, the sender gets a waiting message back, but not a lost one. So it can notice
+    # the loss, even without `return_lost`.
     if layout.has_handler(sender, "returned"):
         yield f"change what {sender}.returned gets"
     if layout.has_shown_in_flight:
@@ -71,7 +71,8 @@ def values(search: LossSearch, slot: int, states: Iterable[int]) -> list[Any]:
 def timers_of(search: LossSearch, layout: NodeLayout, node: str) -> set[str]:
     """Return the names of a node's timers in all explored states.
 
-    All states count, since a message can wait on a failed link as well as by being deferred.
+    The states with a deferred message are not enough, since a message can also wait on a failed
+    link.
     """
     names: set[str] = set()
     if layout.has_handler(node, "timers"):

@@ -87,7 +87,9 @@ class Estimates:
         return self.greatest(process, self.graph.only(UNEXPLORED), rates).upper
 
     def may_wait_forever(self) -> bool:
-        """Return whether a scenario's protocol can keep its remaining moves waiting forever."""
+        """Return whether the protocol can run forever while some of the scenario's moves never
+        happen.
+        """
         shapes = self.shapes.values() if self.graph.model.semantics.has_move_budget else ()
         return any(each.components_avoiding(each.spent).states.any() for each in shapes)
 
@@ -108,7 +110,7 @@ class Estimates:
         if is_bounded and lower:
             problem = self.reach(process, objective.good | unknown, objective.broken)
             lower = self.bound(problem.least_miss, rates).lower
-        # An execution in which time stops misses the good states, yet is no violation. That can
-        # inflate the least probability, so cap it at the greatest.
+        # Cap the least probability at the greatest. The least may be too high, since it wrongly
+        # counts an execution in which time stops as a violation.
         least = Interval(min(lower, greatest.lower), min(least.upper, greatest.upper))
         return PropertyProbability(least, greatest)

@@ -96,7 +96,7 @@ class LossGraph:
         return np.append(states, np.zeros(len(EXTRA_STATES), bool))
 
     def only(self, *extra_states: int) -> Mask:
-        """Return a mask of the given EXTRA_STATES, without any that no choice leads to."""
+        """Return a mask of the given EXTRA_STATES. Include only those that some choice leads to."""
         mask = np.zeros(self.size, bool)
         mask[[self.count + state for state in extra_states if state in self.entered]] = True
         return mask
@@ -230,7 +230,7 @@ class Process:
         choices, classes = choices[is_fair], classes[is_fair]
         source = self.mdp.source[choices]
         taken = distinct(pairs(number[source], classes)[is_inner[choices]])
-        # A class is always enabled in a component if the count of enabling states is its size.
+        # Find the classes of steps that are enabled in every state of a component, by counting.
         by_state = distinct(pairs(source, classes))
         enabled = np.sort(pairs(number[by_state >> CLASS_BITS], by_state & (1 << CLASS_BITS) - 1))
         bounds = run_bounds(enabled)

@@ -27,8 +27,8 @@ Poll: TypeAlias = Callable[[], None]  # called often in slow work; it may raise 
 ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, with outward rounding
 UNDERFLOW = 1e-300  # a bound on the absolute error where floats underflow
 NEGLIGIBLE = 1e-280  # a width that counts as 0; far enough above UNDERFLOW to be reached
-# An SCC is done once its intervals are as narrow as its exits', but only if their relative width is
-# below this.
+# A limit on the relative width of intervals. Below it, an SCC counts as solved once its intervals
+# are as narrow as those of its exits.
 WIDEST = 1e-7
 
 

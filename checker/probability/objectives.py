@@ -1,14 +1,14 @@
 """Express the probability that a property is violated as that of reaching a set of states.
 
-A *scheduler* picks each step. An *end component* is a strongly connected set of states in which it
-can stay forever. With probability 1, a fair execution either stops in a terminal state, or stays in
-a fair end component and repeats all of its steps forever. That ending decides the property.
+A *scheduler* picks each step. With probability 1, a fair execution ends in one of two ways. It
+stops in a terminal state, or it stays in a fair *end component*: a set of states that it tours
+forever. That ending decides the property.
 
 So the worst scheduler steers towards the endings that violate the property, and the best towards
 the others. Steering takes finitely many steps, and so does not conflict with fairness.
 
-Each kind of property is treated as in `liveness/properties.py`, with end components for its
-strongly connected ones.
+`liveness/properties.py` has the same rules for each kind of property, but uses strongly connected
+components.
 """
 
 from __future__ import annotations
@@ -81,7 +81,9 @@ class Objectives:
         return self.process.fair_components(self.all_choices)
 
     def components_avoiding(self, states: Mask) -> Components:
-        """Return the fair end components that avoid `states`, and starve no move of a scenario."""
+        """Return the fair end components outside `states`. Fairness also covers a scenario's
+        moves.
+        """
         has_move_budget = self.graph.model.semantics.has_move_budget
         if not has_move_budget and not np.any(states & self.components.states):
             return self.components

@@ -1,17 +1,16 @@
 """Bound the probabilities in a rarely left part of a Markov decision process, by policy iteration.
 
-In such a strongly connected component (SCC), ordinary iteration is too slow. A *policy* fixes one
+Ordinary iteration is too slow in such a strongly connected component (SCC). A *policy* fixes one
 choice in each state. Its probability, from `elimination.py`, is a lower bound on the maximum. (To
 minimize, we maximize the negation.)
 
-An upper bound must show that no policy is better. Comparing rounded values is not enough: a gain
-below the rounding error may be collected 1e18 times before the SCC is left. So a tiny *bonus* is
-added for each visit to a state with several choices. The policy is improved until every other
-choice falls short of its value with bonuses by more than the rounding error. That value is an upper
-bound.
+An upper bound must show that no policy is better. Rounding can hide a tiny gain, which may be
+collected 1e18 times before the SCC is left. So each visit to a state with several choices earns a
+tiny *bonus*. We improve the policy until its value, with bonuses, beats every other choice by more
+than the rounding error. That value is an upper bound.
 
-The bonuses must be well above the rounding error, yet add up to less than the tolerance. So the
-numbers are decimals with as many digits as that takes, which also avoids underflow.
+The bonuses must be well above the rounding error, yet add up to less than the tolerance. So we use
+decimals with enough digits, which also avoids underflow.
 """
 
 from __future__ import annotations

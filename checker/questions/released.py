@@ -67,9 +67,10 @@ def leniencies(door: str, case: str) -> list[Leniency]:
     return [row for row in LENIENCIES if door in row.doors and case in row.cases.split()]
 
 
-# In strict mode, all interfaces agree on what passes. Otherwise they differ, as listed in
-# docs/reference/gate.md. Besides the two rules below, a sweep of random runs without failures exits
-# with 3, `report` exits with 0, and pytest fails on a suspected failure or an unreached goal.
+# In strict mode, all interfaces agree on what passes. Otherwise they differ
+# (docs/reference/gate.md). The two functions below hold some differences, and there are three more.
+# A sweep of random runs exits with 3 if nothing fails. `report` exits with 0. Pytest fails on a
+# suspected failure or an unreached goal.
 
 
 def passes_unrefuted(verdict: Result) -> bool:

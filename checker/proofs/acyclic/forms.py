@@ -71,7 +71,10 @@ class Everyone:
 
 
 class AllNames(str):
-    """The one name in the list that replaces `Everyone` when a step is rerun on real values."""
+    """A dummy name that stands for all nodes.
+
+    When a step is rerun on real values, `Everyone` becomes a list with only this name.
+    """
 
     __slots__ = ()
 
@@ -177,7 +180,7 @@ class Forms:
         return build(form[0])
 
     def fill(self, made: object, stored: Mapping[str, Any]) -> object:
-        """Set these attributes on `made` and return it. As in a check, no user descriptor runs."""
+        """Set the `stored` attributes on `made` and return it, bypassing the user's descriptors."""
         kind = type(made)
         if kind not in self.slots:
             members = (item for base in reversed(kind.__mro__) for item in vars(base).items())

@@ -120,7 +120,10 @@ class Induction:
         }
 
     def others(self, layout: Layout) -> int:
-        """Return the least number of other nodes that a form names, not counting common names."""
+        """Return a lower bound on how many other nodes a form names.
+
+        Names that all nodes know do not count.
+        """
         names = layout.names - max(self.fixed, (layout.me or 0) + 1)
         return names - len(self.protocol.lookalikes)
 

@@ -338,10 +338,10 @@ class Protocol:
             self.roles = [r for r in (min, max) if all(r(self.ring) in names for names in known)]
 
     def rank_roots(self, most_peers: int) -> None:
-        """Stop ranking the destinations (`roots`) below all nodes, and rank them by their state.
+        """Rank the destinations (`roots`) by their state, instead of always lowest.
 
-        This suits a destination that compares offered routes with its own. To prove that its own
-        route always wins, any invariant may now put an upper bound on its rank.
+        Use this if a destination compares offered routes with its own. The proof must then show
+        that its own route always wins. So invariants may now bound a destination's rank from above.
         """
         if not self.spellings.literals:  # a literal name might equal the lowest or highest name
             self.roles += [role for role in self.roots if role not in self.roles]
@@ -416,7 +416,9 @@ class Protocol:
         return found
 
     def share_globals(self, given: object) -> None:
-        """Mark globals in `given` as shared instead of copied, if they compare by identity."""
+        """Find the globals in `given` that compare by identity, and mark them as never to be
+        copied.
+        """
         shared = self.steps.guards.shared
         parts = [*parts_of(given)]
         for owner in dict.fromkeys(p if isinstance(p, type) else type(p) for p in parts):
@@ -614,7 +616,7 @@ class Protocol:
 
 
 def assigned_globals(builder: Any) -> Iterator[str]:
-    """Yield the globals, and attributes of globals, that a function's own body plainly assigns."""
+    """Yield the targets of assignments to globals in `builder`, such as "x" or "config.x"."""
     code = getattr(builder, "__code__", None)
     for owner, store in pairwise(get_instructions(code) if code else ()):
         if store.opname == "STORE_GLOBAL":

@@ -163,8 +163,9 @@ class Samples:
         # Triples (should rank lower, should rank higher, is strict). The key says whether the run
         # had restarts and repeated old messages.
         self.pairs: dict[bool, list[tuple[View, View, bool]]] = {False: [], True: []}
-        # Like `pairs`, but only for steps that learn a route, and with the sender's state at the
-        # time of sending. A faulty step then counts once against a rank, not again in later steps.
+        # Triples (should rank lower, should rank higher, is strict) from the steps that learn a
+        # route. They use the sender's state at the time of sending. So a faulty step counts against
+        # a rank only once.
         self.lessons: list[tuple[View, View, bool]] = []
         self.has_hop = False
         self.has_long_route = False
@@ -175,7 +176,8 @@ class Samples:
         for is_wild in (False, True):
             for size in SIZES:
                 self.simulate(graph_of("random", size, protocol.rng), False, is_wild)
-        if len(protocol.default) == 2:  # both start uniquely, so only a run shows the destination
+        # Of two nodes, either could be the destination. Only a run shows which.
+        if len(protocol.default) == 2:
             u, v = protocol.default
             with suppress(RoamcheckError):  # `collect_starts` judges a graph that cannot be built
                 self.simulate({u: [v], v: [u]}, is_fixed=True, is_wild=False)
@@ -408,7 +410,10 @@ def mask(bits: Iterable[bool]) -> int:
 
 
 def still_tied(tied: list[Any], key: tuple[int, str], is_first: bool) -> list[Any] | None:
-    """Return the pairs still tied if `key` extends the rank, or None if it misorders a pair."""
+    """Compare the `tied` pairs of states by one more feature, `key`. Return those still tied.
+
+    Return None if `key` puts a pair in the wrong order.
+    """
     sign, path = key
     absent = inf if is_first else 0
     rest = []

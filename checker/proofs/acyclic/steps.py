@@ -116,9 +116,10 @@ def while_unchanged(members: Any, order: list[Any]) -> Iterator[Any]:
 
 
 def order_of_set(members: Any, frame: FrameType) -> Any:
-    """Return an iterator over a set in an order that the prover chooses, or None.
+    """Return an iterator over a set, in an order that the prover chooses.
 
-    None is for roamcheck's own code, which only sorts the set or sends to each member.
+    Return None if roamcheck's own code iterates. It only sorts the set or sends to each member, so
+    the order is irrelevant.
     """
     while frame.f_back and (
         origin_of(frame.f_globals) is Origin.STANDARD or frame.f_code is inspecting.__code__
@@ -243,10 +244,11 @@ class Steps:
 
     @contextmanager
     def watching_frozen(self, node: object, arguments: object) -> Iterator[None]:
-        """Add to `thawed` each frozen dataclass of which the block changes an instance.
+        """Detect changes to frozen dataclass objects in the block, and add their classes to
+        `thawed`.
 
-        The prover's copies forget which references share an object. That is sound only if the
-        object never changes.
+        The prover may copy one shared object into two. That is sound only if the object never
+        changes.
         """
         received = [*parts_of(arguments)]
         self.forms.aliased.update(map(type, received))

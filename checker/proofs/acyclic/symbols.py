@@ -76,7 +76,7 @@ class Spellings:
 
 
 def mark(index: int) -> str:
-    """Return a spelling for a name that no code mentions."""
+    """Return the placeholder text for node name number `index`. No user code contains it."""
     return f"\x02{index:02}\x03"
 
 
@@ -98,8 +98,8 @@ class ConcolicRun:
         self.is_repetition = False  # whether this run repeats a symbolic run on real values
         self.needs_operands = True  # if False, the tracer only fills `trail`
         self.trail: list[tuple[CodeType, int]] = []  # the instructions of the model that have run
-        # A word in a text that may be a node's name, as "b" is in "via b" but "a" is not in "a
-        # beacon". It counts as a name only if the call also compares a text like f"via {sender}".
+        # A word that may be a node's name, such as "b" in "via b". It is treated as a name only if
+        # the call also compares a text like f"via {sender}".
         self.word: str | None = None
         self.compares_phrases = False
         self.mistyped: str | None = None  # where a TypeError arose, which a symbol may have caused

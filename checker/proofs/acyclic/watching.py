@@ -157,7 +157,7 @@ def inspect_data(operands: list[Any]) -> None:
 
 
 def compared_parts(value: object) -> list[Any]:
-    """Return the parts of `value` that its `==` or hash may read unseen by the trace function."""
+    """Return the parts of `value` that `==` or `hash` may read. The tracer can miss those reads."""
     kind: Any = type(value)
     parts = []
     if is_a(kind.__hash__, FunctionType):  # it may be a key
@@ -200,7 +200,7 @@ def is_large_set(value: Any) -> bool:
 
 
 def reads_table(function: Any) -> bool:
-    """Return whether C code takes a set's members without iterating over it."""
+    """Return whether `function` may read a set's hash table directly, as `set.pop` does."""
     if not is_a(function, (*BOUND, type(set.pop), type(set.__iter__))):
         return type(function) is methodcaller  # which may call `pop`
     owner = getattr(function, "__objclass__", None) or type(function.__self__)
@@ -251,7 +251,8 @@ class SymbolWatch:
         is_ours = origin_of(frame.f_globals) in (Origin.CHECKER, Origin.DIAGNOSTIC)
         if is_ours or is_generated(frame.f_code) or "_tuple_new" in frame.f_globals:
             return None
-        # `__repr__` must return a real str, so there the symbols check their own formatting.
+        # Do not intercept formatting in methods like `__repr__`, which must return a real str. The
+        # symbols check such formatting themselves.
         wanted = WANTED - FORMATS if is_for_display(frame.f_code) else WANTED
         return {at: (site, count_of(site)) for at, site in sites_in(frame.f_code, wanted).items()}
 
@@ -348,7 +349,7 @@ class SymbolWatch:
         if RUN.value.is_symbolic and any(function is lazy for lazy in (map, starmap, accumulate)):
             # Inspect each result: it may be a literal node name that only C code would see.
             swap(function, partial(inspecting, function))
-            # `operator.call` may get `id` or the like.
+            # Check nested functions too, since `map(operator.call, [id], ...)` would call `id`.
             arguments += filter(probe_name, [*parts_of(arguments)])
         while type(function) is partial:
             arguments = [*function.args, *arguments, *function.keywords.values()]

@@ -21,9 +21,9 @@ ROUND_SEEDS = 128 * ROUND_EXAMPLES  # drawing an example costs a few runs, so se
 def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[int] | None:
     """Return the `length` digits of a seed's plan, or None if the strategy has no plans.
 
-    They depend only on the seed and its generator `rng`, so any process can take any seed. A
-    round's seeds cycle through its plans, so that a plan that misses a bug wastes no long series of
-    seeds. From the second cycle on, random digits are mixed in.
+    The digits depend only on the seed and its generator `rng`, so any process can take any seed.
+    Consecutive seeds take the round's plans in turn, so one poor plan cannot waste many seeds in a
+    row. A reused plan gets random digits mixed in.
     """
     if strategy == "random":
         return None

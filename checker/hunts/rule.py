@@ -43,8 +43,8 @@ class HuntOutcome:
         """Return why the property fails in strict mode only, or None."""
         if name in self.suspected:
             return f"{shown or name} is suspected"
-        # An unchecked property is an objection here only if some run has failed. Otherwise it has a
-        # warning, which is tested below and which the user may accept.
+        # A property that no run has checked is "unknown" only if some run has failed. Otherwise it
+        # gets a warning, which the user may accept.
         if name in self.unknown or (name in self.never_judged and self.failed):
             return f"{shown or name} is unknown"
         if self.is_stopped_by_force:

@@ -29,7 +29,7 @@ NOTICE_KEY = ""  # marks a warning in JSON; no property has this name
 
 
 class Unfinished(NamedTuple):
-    """A run that was cut off while some property still needed its end."""
+    """A run that was stopped early, so that some property could not be decided."""
 
     rank: Sequence[int]  # the run of lowest rank is shown as the example
     size: str
@@ -239,7 +239,7 @@ class HuntTotals:
             self.missed_lines = missed_by_both(self.missed_lines, other.missed_lines)
         self.unused = [each for each in self.unused if each in other.unused]
         still_far = {limit.place: limit for limit in other.far_limits}
-        # `max` prefers the record that names the attributes which the limit bounds, if either does.
+        # Of two records for one limit, `max` prefers one that names the limited attributes.
         self.far_limits = [
             max(limit, still_far[limit.place])
             for limit in self.far_limits

@@ -115,8 +115,8 @@ class HuntProcess(Generic[R]):
         except MemoryError:
             raise
         except Exception as error:
-            # It is unknown which task caused the error, so blame the last. A hunt that reaches that
-            # task has also run the real cause.
+            # Any task of the batch may have caused the error. Blame the last one: when the hunt
+            # reaches it, the guilty task has certainly run.
             refusal = str(error) if isinstance(error, ModelError) else None
             replies = [*[TaskReply()] * (len(batch) - 1), TaskReply(refusal=refusal)]
         else:

@@ -40,8 +40,8 @@ GRACE_SECONDS = 2  # each newly matched line leaves the search at least this muc
 MAX_FINISHING_STATES = 3_000  # once all lines match but steps are still pending
 # The most clock ticks simulated to find which steps are due next. An hour may take millions.
 MAX_AWAITED_TICKS = 200
-# When ranking states, this many unlogged handler calls count as one matched line fewer. Otherwise
-# the search could follow such calls forever.
+# A state's rank drops by one matched line for this many unlogged handler calls. Otherwise the
+# search could follow such calls forever.
 ASSUMED_STEPS_PER_LINE = 4
 LONG_LOG_LINES = 1_000  # beyond this line, steps without alternatives share one `Visit`
 
@@ -168,9 +168,8 @@ class Frontier:
     def expand(self, visit: Visit, stage: Stage, faults: int) -> None:
         """Queue the visit's successors in this stage, and the visit itself for the next stage.
 
-        `faults` counts the faults on the path to those successors. If a *persistent set* is known,
-        only its steps are tried: whenever any execution matches, one that begins with such a step
-        does too.
+        `faults` counts the faults on the path to those successors. If `persistent_set` returns
+        steps, only those are tried, since no match is lost by taking one of them first.
         """
         search = self.search
         matches = self.persistent_set(visit.cursor) if stage is Stage.LOGGED else None
@@ -235,7 +234,9 @@ class LogSearch(StepSelector):
     most_lines = 0  # the most lines that any path has matched
 
     def advance(self, cursor: Cursor, match: Match) -> None:
-        """Take a step, and extend the deadline if needed when it matches more lines than before."""
+        """Take a step. If it sets a new record of matched lines, allow at least `GRACE_SECONDS`
+        more.
+        """
         super().advance(cursor, match)
         if cursor.matched > self.most_lines:
             self.most_lines = cursor.matched
@@ -246,11 +247,11 @@ class LogSearch(StepSelector):
         return all(log.ended for log in self.logs.values())
 
     def best_match(self) -> LogMatch:
-        """Return an execution that matches all lines, or else the most. Raises FileError.
+        """Return the execution that matches the most log lines. Raises FileError.
 
-        A greedy pass, which assumes that local steps commute, comes first. An exact pass follows if
-        that leaves lines unmatched, or steps pending that faults could explain. A timed model has
-        only the exact pass, since no step commutes with a tick.
+        A fast, greedy pass comes first. An exact pass follows if lines stay unmatched, or if faults
+        could explain the steps still pending. A timed model gets only the exact pass, since the
+        order of clock ticks always matters.
         """
         if self.is_timed:
             return self.explore(Frontier(self))
@@ -444,12 +445,12 @@ class LogSearch(StepSelector):
         return self.raises(cursor) or next(self.pending_steps(tuple(cursor.state)), None) is None
 
     def may_finish(self, state: State) -> bool:
-        """Return whether to search for faults that would explain why no log has the pending steps.
+        """Return whether to look for faults that explain why the pending steps were never logged.
 
         That search is costly, so a model with faults skips it in two cases:
 
-        * A log lacks `end`, so the steps may simply have come later.
-        * A timer runs on a node that cannot crash for good, so no fault could stop it.
+        * A log has no `end` event, so the steps may simply have come later.
+        * A timer is pending on a node that cannot crash permanently, so no fault could stop it.
         """
         if self.exception is not None or not self.has_fault_model:
             return True
@@ -489,7 +490,7 @@ class LogSearch(StepSelector):
         return tuple(str(steps[n]) for n in pending if n != self.tick or len(pending) == 1)
 
     def earliest_timeouts(self, state: State) -> list[int]:
-        """Return the step that fires a timer of the node whose timers may be due first."""
+        """Return the timeout step of the node with the earliest timer, in a list, or []."""
         waits = [
             (earliest, number)
             for number, step in enumerate(self.model.steps)

@@ -212,11 +212,10 @@ class Matcher:
         return self.logs[node].line(*cursor.positions[node])
 
     def try_step(self, cursor: Cursor, number: int) -> Match | Mismatch | str:
-        """Return the step's match with the logs, the mismatch, or why the step is disabled.
+        """Execute step `number` in the cursor's state, and compare it with the next log lines.
 
-        `number` is the step's index. It is executed in the cursor's state, and the line that each
-        participant would log is compared with that node's next line. The furthest line that has the
-        right event but other effects is kept in `divergence`.
+        Return a `Match`, a `Mismatch`, or the reason why the step is disabled. A line with the
+        right event but other effects is kept in `divergence`, if it is the furthest so far.
         """
         step = self.model.steps[number]
         state = cursor.state
@@ -450,8 +449,8 @@ class Matcher:
 def logged_actor(step: Step) -> str:
     """Return the name by which a log identifies who makes this move, or "" if there is none.
 
-    A move that calls a user's function is logged without arguments. Its `former_key` describes it
-    in that way, and so is preferred.
+    Logs omit the arguments of a user's move function. So use `step.former_key` if it is set, since
+    it omits them too.
     """
     return actor_of(*(step.former_key or (step.action, step.arguments)))
 

@@ -26,15 +26,15 @@ LONGEST_PAUSE = 30 * 86_400 * MICROSECONDS  # a timer that doubles without a lim
 # A run's steps per node for long pauses: enough for 512 beacons that four neighbours hear.
 STEPS_PER_NODE = 2_500
 MOST_STEPS = 100_000  # the most steps of a run's long pauses, since a run is kept in memory
-# This fraction of the pauses continues after the nodes have stopped changing. The phases of timers
-# may still shift, or a message may circle.
+# The fraction of long pauses that continue after the nodes have stopped changing. Timers may still
+# shift against each other, or a message may circle.
 FULL_PAUSE_SHARE = 1 / 8  # divided by the number of nodes, since that seldom finds anything
 # Recovery may take as long as the pause did, as after a reset sequence number. 2 leaves a margin.
 RECOVERY_FACTOR = 2
 # The steps per node from which a message exchange counts as long. Ordinary pauses cover shorter
 # ones.
 EXCHANGE_STEPS = 10
-MOST_REPEATED_STEPS = 1_000  # `long_exchange` asks for no second run above this length
+MOST_REPEATED_STEPS = 1_000  # `long_exchange` ignores runs with more steps than this
 
 
 def step_allowance(nodes: int) -> int:
@@ -51,9 +51,9 @@ def aged_share(nodes: int) -> float:
 
 
 def is_long(rng: Random, nodes: int, moves: int) -> bool:
-    """Draw whether a pause is long, in a run with this many nodes and moves.
+    """Decide at random whether a pause is long, in a run with this many nodes and moves.
 
-    A third of the pauses are random walks and skip this draw, so the probability is raised.
+    The probability makes up for the third of all pauses that take random steps and are never long.
     """
     return rng.random() < 3 * aged_share(nodes) / (moves + 2)
 
@@ -91,9 +91,9 @@ def any_scale(rng: Random, longest: int) -> int:
 
 
 def periods_before_moves(steps: Sequence[GraphStep]) -> Iterator[list[int]]:
-    """For each move, yield the indices in `steps` of one timer's timeouts since the previous move.
+    """For each move, yield the indices in `steps` at which the busiest timer fired.
 
-    The timer is the one that fired most often in that interval.
+    Only the steps since the previous move count.
     """
     firings = defaultdict[object, list[int]](list)
     for position, step in enumerate(steps):

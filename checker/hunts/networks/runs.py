@@ -112,7 +112,7 @@ class Recipe(NamedTuple):
     is_hurried: bool = False  # whether nothing is delivered between the repeats
     delays_first: bool = False  # whether the first message, or its duplicate, arrives last
     roams: bool = False  # whether a subscriber returns to another broker
-    lap: int = 0  # the number of the seed's block of seeds; it determines the graph and schedule
+    lap: int = 0  # the seed's block number, which determines the graph and schedule
 
 
 class LongBurst(NamedTuple):
@@ -138,7 +138,7 @@ INCOMPLETE = frozenset({Ending.STEP_LIMIT, Ending.CONSTRAINT, Ending.UNFAIR_CYCL
 
 
 class Shortfall:
-    """Warnings that a passing test covered little.
+    """Warnings that a test has passed but exercised little, such as "no run took a step".
 
     Each is shown if some run supports it and no run refutes it.
     """
@@ -183,7 +183,8 @@ class Exercise:
     refuted: frozenset[CodedWarning]  # "X never happens" warnings that this run disproves
     hops: Mapping[CodedWarning, bool]  # whether it refutes each "no next hop was seen" warning
     size: RunSize
-    far_limits: Sequence[Limit]  # the code limits that no run of this process has come near
+    # Limits in the user's code, such as a queue size, that no run of this process has come near.
+    far_limits: Sequence[Limit]
     notes: tuple[str, ...] = ()
     # For each node attribute that was still growing when a long burst ended, the burst's length.
     still_growing: Mapping[str, int] = field(default_factory=dict)
@@ -228,7 +229,7 @@ class FastRun(HuntRun):
     pause_was_truncated: bool = False  # whether `--steps` has cut a long pause short
     waits: Mapping[CodedWarning, bool] = field(
         default_factory=dict
-    )  # whether it avoids each `Shortfall`
+    )  # by `Shortfall` warning, whether this run refutes it
     clock_seed: int = 0  # see `nodes/clock.py`; 0 if the run has read no clock
     refusals: tuple[Refusal, ...] = ()  # why the model refused the graphs drawn before this graph
     burst_bounds: Mapping[str, int] | None = None  # if it has bursts, the parameters that it sets

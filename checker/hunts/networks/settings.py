@@ -28,8 +28,8 @@ from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 GRAPH = "graph"  # the name of the function's parameter that takes the graph
-# A minimum graph size up to this is taken to be a need of the protocol, such as a quorum. So
-# failures are not shrunk below it. A larger minimum only asks for large runs.
+# Failures are not shrunk below the user's minimum graph size if it is at most this. The protocol
+# probably needs that many nodes, say for a quorum. A larger minimum only asks for large runs.
 MAX_REQUIRED_NODES = 5
 # How often to draw again after a refusal. Only about one graph in twenty is a ring, or a line.
 DRAWS_OF_SIZE = 60  # after this many, the size itself is probably refused
@@ -72,10 +72,10 @@ class NetworkHunt:
         return draw_graph(sizes, rng) if self.topology is None else self.topology.draw(sizes, rng)
 
     def sample(self, size: int) -> Graph:
-        """Return a graph that the function accepts, of this size or else a similar size.
+        """Return a graph that the model accepts, of this size or else a similar size.
 
-        The graph may be a refused one if no other is found, or if `size` is outside the hunt's
-        range.
+        If the model accepts none, return a refused graph. A `size` outside the hunt's range gets an
+        unchecked graph.
         """
         rng = Random(0)
         exact = range(size, size + 1)

@@ -1,14 +1,14 @@
-"""Test one graph of a hunt (a series of random runs) on a compiled model of that graph.
+"""Make random test runs on a compiled model of one graph, as part of a larger test (a *hunt*).
 
-The usual `FastRun` executes the network without compiling it. Compiling is slower, but has two
-uses:
+Most runs (`FastRun`) execute the network directly. Compiling it is slower, but has two uses:
 
-* Nodes that are asyncio programs have no `FastRun`. Their runtime makes its own *forward runs*.
-* On some small graphs, other nodes get an extra random search. It can find a fair cycle in which
-  some timer never fires, whereas a `FastRun` ends by firing every timer.
+* It is the only way to test nodes that are asyncio programs. Their runtime makes its own runs,
+  called *forward runs*.
+* It gives other nodes an extra random search on some small graphs. That search can find a fair
+  cycle in which some timer never fires. A `FastRun` cannot, since it ends by firing every timer.
 
-The steps found here fit no other graph. So a failure is shrunk by searching smaller graphs from
-scratch.
+The steps found here cannot be replayed on another graph. So a failure is shrunk by searching
+smaller graphs from scratch.
 """
 
 from __future__ import annotations

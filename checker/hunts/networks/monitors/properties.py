@@ -114,15 +114,15 @@ class WatchedProperty(RunProperty):
         self.plain_call = PropertyCaller(layout, self.func, kind).call
         # Calls with purity checks, by chosen nodes.
         self.calls: dict[tuple[str, ...], PropertyCall] = {}
-        # The parts that its calls have read, apart from the ranging nodes. None means perhaps any
-        # part.
+        # The parts of the state that the function has read, besides the nodes in `ranging`. None if
+        # unknown.
         self.reads: set[Part] | None = None
-        self.reading: set[Part] | None = None  # the parts read by the `results` in progress
+        self.reading: set[Part] | None = None  # the parts that `results` has read so far
         self.witness: set[Part] | None = None  # the parts that the latest flagged call depends on
 
     @property
     def is_costly(self) -> bool:
-        """Whether the calls after one step take longer in a larger network."""
+        """Whether checking the property after a step takes longer in a larger network."""
         return self.takes_net or len(self.ranging) > 1
 
     @property
@@ -152,10 +152,9 @@ class WatchedProperty(RunProperty):
     def results(
         self, state: SparseState, changed: Collection[Part] | None
     ) -> Iterator[tuple[Chosen, bool | str]]:
-        """Yield (chosen nodes, result) for each call that `changed` may affect.
+        """Call the function wherever `changed` may affect it, and yield (chosen nodes, result).
 
-        If the previous iterator was abandoned early, it may have skipped calls, so all are
-        repeated.
+        If the caller stops iterating early, the next use of this method repeats all calls.
         """
         reads = self.reads
         if changed is None or reads is None or not reads.isdisjoint(changed):
@@ -189,7 +188,7 @@ class WatchedProperty(RunProperty):
                 return self.evaluate(state, chosen, None)
 
         self.plain_calls += 1
-        if self.plain_calls.bit_count() == 1:  # at powers of two, since it takes several calls
+        if self.plain_calls.bit_count() == 1:  # retry only calls 1, 2, 4, 8..., to save time
             for place in sorted(deciding_places(call, holds)):
                 self.layout.guards.properties.warn(sample_warning([place]))
 

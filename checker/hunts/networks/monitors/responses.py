@@ -44,7 +44,7 @@ class Responses:
         return [prop.failure() for prop in self.properties if prop.waits_since(position)]
 
     def may_end(self, position: int) -> bool:
-        """Return whether the run may end, which it may unless `awaits_response` is true.
+        """Return whether the run may end: true unless `awaits_response`.
 
         Call it once the run is otherwise long enough. The first call sets `first_end`.
         """
@@ -54,9 +54,9 @@ class Responses:
     def awaits_response(self, position: int) -> bool:
         """Return whether an old trigger still awaits its response.
 
-        New triggers may keep coming, so they must not prolong the run. A trigger is old if it came
-        before `first_end`, or before the middle of the calm phase. The latter matters if a limit
-        stops the run before `first_end` is set.
+        Recent triggers are ignored, since new ones may keep coming. A trigger is old if it came
+        before the run could first have ended (`first_end`). A limit may stop the run before then,
+        so a trigger before the middle of the calm phase is old too.
         """
         middle = (self.calm_from + position) // 2
         return bool(self.properties and self.unanswered(max(self.first_end, middle)))

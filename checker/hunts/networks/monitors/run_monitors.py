@@ -60,7 +60,7 @@ class RunMonitors:
     def observe(
         self, before: SparseState, after: SparseState, changed: set[Part], position: int
     ) -> set[Part]:
-        """Judge a step, and return those of its changes that a property can see."""
+        """Check the properties after a step, and return the changed parts that they can see."""
         layout = self.layout
         if self.step_watch.properties:
             self.watch_step(before, after, changed)
@@ -83,7 +83,7 @@ class RunMonitors:
                 return
 
     def judge_final(self, state: SparseState, position: int) -> None:
-        """Judge the liveness properties in a state in which nothing has to happen any more."""
+        """Judge the liveness properties in a state in which the run may stay forever."""
         self.judgement.watch(self.lasting, state)
         self.judgement.fail(*self.responses.unanswered(position))
         self.judgement.judged.update(self.responses.properties, self.termination)

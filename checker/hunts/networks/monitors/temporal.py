@@ -37,7 +37,8 @@ class Obligations(RunProperty):
         self.ranging = trigger.ranging | response.ranging
         self.is_costly = trigger.takes_net or response.takes_net or len(self.ranging) > 1
         self.truths: list[dict[Chosen, bool]] = [{}, {}]  # for the trigger, and for the response
-        self.open: dict[Pair, tuple[int, int]] = {}  # unanswered, oldest first: (step count, time)
+        # The step count and time at which each open obligation began, oldest first.
+        self.open: dict[Pair, tuple[int, int]] = {}
         self.is_triggered = False
 
     @property

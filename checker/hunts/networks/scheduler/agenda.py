@@ -149,7 +149,9 @@ class Agenda:
                 heappush(self.heap, (self.layout.now, *event[1:]))
 
     def review(self, state: SparseState, work: Iterable[Any]) -> None:
-        """Reschedule from all pending `work`, after a step that may have changed anything."""
+        """Update the agenda from all pending `work`, after a step that may have changed
+        anything.
+        """
         layout = self.layout
         self.release([*self.held])
         known = self.unbounded
@@ -166,10 +168,10 @@ class Agenda:
                     self.add(key, self.unbounded[key])
 
     def find_moved(self, state: SparseState, slot: Any) -> None:
-        """Schedule the items that have moved here, to the TCP queue `slot`, from another queue.
+        """Schedule the items that have moved into the TCP queue `slot` from another queue.
 
-        They have no new tag: a message keeps its tag when its connection ends, and a connection
-        request passes its tag on.
+        They must be searched for, since they carry old tags. For example, a message keeps its tag
+        when its connection ends.
         """
         key = key_serving(slot)
         for item in queue_of(key, slot, state):

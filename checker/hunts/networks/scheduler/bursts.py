@@ -45,7 +45,8 @@ class BurstMaker:
         self.rng = driver.rng
         self.running = running = driver.running
         self.end = min(driver.max_steps // 2, STEPS_PER_REPEAT * longest_burst(length))
-        self.keys: dict[Kind, list[Key]] = {}  # none for a kind whose moves are proposed
+        # The listed moves of each kind. A list is empty if its moves are drawn on demand.
+        self.keys: dict[Kind, list[Key]] = {}
         for key in running.actions.optional:
             self.keys.setdefault((key[0], key[2]), []).append(key)
         for actions in driver.proposer.budgets():
@@ -119,7 +120,7 @@ class BurstMaker:
             any(map(self.insist, rng.sample(others, len(others))))
 
     def enable(self, kind: Kind, others: Sequence[Kind]) -> bool:
-        """Try to re-enable the move `kind` by one of `others`. Return whether `kind` then ran.
+        """Try moves from `others` until the move `kind` can be made. Return whether it was made.
 
         For example, `subscribe` is possible again after `unsubscribe`.
         """

@@ -56,9 +56,8 @@ class FunctionMoves:
     def candidates(self, name: str) -> Iterator[list[Key]]:
         """Yield lists of the possible calls of the function `name`, the preferred list first.
 
-        A *usual* call has the arguments of the function's first listed call, apart from nodes. The
-        functions in `self.plain` get only usual calls, except that the first may fall back on
-        others.
+        A function in `self.plain` gets only its *usual* calls. These differ from its first listed
+        call only in their nodes. The first such function gets all its calls as a fallback.
         """
         keys = self.by_name[name]
         if name in self.plain:

@@ -1,18 +1,18 @@
 """Drive one random test run: choose its moves, its faults and the order of the network's steps.
 
 A *move* is an action of the environment, such as a link failure. A run alternates moves with
-*pauses*, in which the network works. A *budget*, such as `crashes=2`, allows a number of moves
-(*turns*). The network is at *rest* if nothing is pending and only background timers run; the
-model's `on_rest` hook waits for that.
+pauses, in which the network works. A budget such as `crashes=2` allows two moves, or *turns*. The
+network is at *rest* if nothing is pending and only background timers run. The model's `on_rest`
+hook waits for that.
 
-**Whatever an exhaustive check can do within the budgets has a chance in a run.** Two rules ensure
+**A random run can do whatever an exhaustive check can do within the budgets.** Two rules ensure
 that:
 
-* Any pause may be a random *walk*: any number of the network's enabled steps, in any order and
-  after any delays. There is a pause before each move, each recovery, and the end.
-* Any enabled move may come next, since each budget has its own turns and a recovery needs none.
+* Any pause may be a random *walk*: any number of enabled steps, in any order and after any delays.
+  There is a pause before each move, each recovery, and the end.
+* Any enabled move may come next. Each budget has its own turns, and a recovery needs none.
 
-Heuristics may weigh the steps, but exclude none. The exceptions are:
+`tests/support/histories.py` tests this claim. Its exceptions are:
 
 * A run has a limit of steps, and one pause gets only a part of it.
 * A delay has two significant digits (`schedules.py`).
@@ -20,10 +20,8 @@ Heuristics may weigh the steps, but exclude none. The exceptions are:
 * No crash interrupts a handler that `on_rest` calls, or that a loss calls in a timed run.
 * The endless part of a run follows one fair schedule.
 
-`tests/support/histories.py` tests this against the compiled model.
-
 Walks alone would seldom build a routing table before they break it. So most pauses follow the run's
-*plan* (`plans.py`), which makes some kinds of move rare and others frequent.
+plan (`plans.py`), which favours some steps but excludes none.
 """
 
 from __future__ import annotations
@@ -63,11 +61,13 @@ from .proposals import Proposer
 
 Turns = dict[tuple[str, ...], int]  # what is left of each budget, by the actions that share it
 # A race of several faults needs several short walks in a row, so some runs mostly walk.
-WALKING_SHARE = 0.4  # the fraction of runs that mostly walk, unless they `waits_in_full`
-FREQUENT_WALKS = 0.9  # the fraction of walks in such runs; other pauses make progress
-WALKING_EAGERNESS = 0.8  # the chance that such a run spends all budgets, as most histories do
+WALKING_SHARE = 0.4  # the fraction of runs that mostly walk, if their plan allows it
+FREQUENT_WALKS = 0.9  # the fraction of pauses that are walks, in a run that mostly walks
+# The chance that a run that mostly walks uses up its budgets, as most possible executions do.
+WALKING_EAGERNESS = 0.8
 USUAL_WALKS = 0.1  # the fraction of pauses that are walks in all other runs
-UNSETTLED_SHARE = 0.4  # the fraction of non-walk pauses that hold back the steps of `settles`
+# The fraction of non-walk pauses that postpone the model's clean-up steps (`settles`).
+UNSETTLED_SHARE = 0.4
 # The least chance of making a move that needs no turn, such as a restart. A node that stays down
 # tests little.
 DUE_SHARE = 0.4
@@ -77,12 +77,13 @@ UNLIMITED_MOVES = 20  # the turns of a budget without a limit; a walking run may
 RETRIED_TURNS = 2
 PROPOSALS = 12  # the tries for each move, since most moves are disabled at most nodes
 WAIT_DIVISOR = 8  # one wait gets an eighth of the steps, since the network may never rest
-# A model with `on_rest` guarantees little until it has first rested. So most of its runs *warm up*:
-# they rest after their first move, first call move functions with their usual arguments, and spend
-# their budgets.
+# A model with `on_rest` guarantees little until it has first rested. So most of its runs *warm up*
+# by resting after their first move. They also begin with each move function's usual arguments, and
+# use up their budgets.
 REST_SHARES = (0, 0.2, 0.5)  # a run draws the fraction of its later moves that wait for rest
-SKIPPED_RESTS = 0.1  # the fraction of unplanned rests that skip the optional `on_rest`
-EARLIEST_RESTS = 0.3  # the fraction of planned rests that give background timers no extra turn
+SKIPPED_RESTS = 0.1  # the chance of skipping `on_rest` when a pause happens to reach rest
+# The chance that a deliberate wait for rest gives background timers no extra time to fire.
+EARLIEST_RESTS = 0.3
 REST_STEPS = 100  # the steps per node for one wait for rest
 REST_STEPS_AFTER_TIMEOUT = 10  # the steps per node if the previous wait timed out
 
@@ -200,7 +201,7 @@ class Driver(ABC):
     # ---- moves and faults ------------------------------------------------------------------------
 
     def draw_turns(self) -> Turns:
-        """Draw how often the run walks, and return the turns of each budget."""
+        """Return how many moves each budget allows. Also decide how many pauses are walks."""
         mostly_walks = not self.plan.waits_in_full and self.rng.random() < WALKING_SHARE
         self.walk_share = FREQUENT_WALKS if mostly_walks else USUAL_WALKS
         unlimited = UNLIMITED_MOVES
@@ -263,7 +264,7 @@ class Driver(ABC):
         return is_taken
 
     def repeat(self, move: GraphStep) -> None:
-        """Replay a recorded move. A crash within a handler is held until its node takes a step."""
+        """Replay a recorded move. A crash inside a handler waits for that node's next step."""
         if move.action.startswith(CRASH_IN_HANDLER):
             self.running.pending_crash = PendingCrash(move.nodes, move.choices)
             move = move._replace(action=move.action.removeprefix(CRASH_IN_HANDLER))
@@ -390,9 +391,9 @@ class Driver(ABC):
         return self.is_resting() and not any(self.running.awaited_timers())
 
     def move_after_rest(self) -> bool:
-        """Wait for rest, then try to make a move of any user function. Return whether that worked.
+        """Wait for rest, then try to call any move function. Return whether a move was made.
 
-        The wait helps because the functions may all refuse until `on_rest` has run.
+        The user's move functions may all refuse until `on_rest` has run.
         """
         self.advance(0)
         self.rest()

@@ -64,8 +64,9 @@ class EventLoop:
         self.timeline.disturbed = step.time
         if step.is_move:
             self.move_times.append(step.time)
-        # Restart the wait for convergence on a move, or while some move is unnoticed. If every
-        # notice restarted it, a protocol that keeps closing links would never be judged.
+        # Restart the wait for convergence after a move, and until all moves have been noticed.
+        # Later disconnects do not restart it, or a protocol that keeps closing links would never be
+        # judged.
         if step.is_move or not self.is_detected:
             self.is_detected = False
             self.timeline.lapses.restart(step.time, len(self.running.steps))

@@ -18,18 +18,21 @@ from random import Random
 # The chance that a trap strikes a new kind of message. At 1, it would always hit a request and
 # never the reply.
 TRAP_CHANCE = 0.5
-# The chance that a run has noise, before scaling by its fraction of random pauses (walks). Noise
-# soon spends a small budget of faults, so runs with few walks seldom get it.
+# A run has noise with this chance times `walk_share`, the fraction of its pauses that take random
+# steps. The chance is reduced since noise soon uses up a small budget of faults.
 NOISY_SHARE = 0.6
 NOISE_RATES = (0.02, 0.2, 0.5)  # low rates reach late messages; high rates cluster faults
 TRAPPING_SHARE = 0.5  # the fraction of the runs without noise that set traps
-TRAPPED_FAULTS = 0.7  # the fraction of their faults that are traps; lost beacons matter too
+# In a run with traps, the fraction of faults that are traps. The rest can hit beacons, whose loss
+# matters too.
+TRAPPED_FAULTS = 0.7
 
 
 class Interference:
     def __init__(self, rng: Random) -> None:
         self.rng = rng
-        self.armed: dict[tuple[str, ...], list[str]] = {}  # by channel, the next fault last
+        # Each channel's waiting faults, as a stack.
+        self.armed: dict[tuple[str, ...], list[str]] = {}
         self.noise: Sequence[str] = ()  # the kinds of fault that noise causes
         self.noise_rate = 0.0
         self.traps: list[str] = []

@@ -198,7 +198,7 @@ class Scripted(Punctual):
         index = bisect_left(moments, (earliest,))
         if index == len(moments) or (window.tag and moments[index][0] > window.latest):
             return super().moment(key, window, earliest)
-        # Keep a timer's recorded time if it is still ahead: the timer may be restarted, and need it
-        # again.
+        # Keep a timer's recorded time for reuse if it lies in the future, since the timer may be
+        # restarted.
         is_kept = window.timer is not None and moments[index][0] > earliest
         return moments[index] if is_kept else moments.pop(index)

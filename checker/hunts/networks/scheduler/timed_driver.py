@@ -50,7 +50,8 @@ CLOCK_PAUSES = 0.75
 IDLE_SHARE = 0.5  # the chance that an idle network then waits beyond `time_limit`
 # The fraction of runs with clock drift. Most timer ranges are jitter, and need independent draws.
 DRIFT_SHARE = 0.25
-DRIFTED_PERIODS = 8  # a lead of this many periods has covered all phases of two timers
+# Once two timers have drifted this many periods apart, they have met in every phase.
+DRIFTED_PERIODS = 8
 BURSTS = (1, 1, 1, 2, 4, 16)  # faults in a row; a route expires only after several losses
 
 
@@ -66,7 +67,7 @@ class TimedDriver(Driver):
         self.rule = TimedEnding(self.events, limits)
         self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
         self.waits: dict[CodedWarning, bool] = {}  # by warning, whether the wait was completed
-        self.pauses = 0  # so far; counted only if the plan `waits_in_full`
+        self.pauses = 0  # the number of pauses so far; counted only with `plan.waits_in_full`
         self.spare_steps = limits.steps // 2  # extra steps for floods; the run's end needs the rest
 
     def is_resting(self) -> bool:
@@ -170,10 +171,10 @@ class TimedDriver(Driver):
         return self.rng.randint(1, 3) * self.schedule.period() + self.events.clock.latency[1]
 
     def await_time(self, time: int) -> bool:
-        """Run until `time`. Return False if the steps run out first, perhaps during a flood.
+        """Run until `time`, and return False if the steps run out.
 
-        A flood with one message per table row can exceed the steps of all pauses. If the plan
-        `waits_in_full`, the run then continues for one round trip across the network.
+        A large flood can use up the steps. With `plan.waits_in_full`, the run then gets spare steps
+        for up to one round trip across the network, and returns whether those sufficed.
         """
         running = self.running
         end = self.position_after(self.steps_per_wait)
@@ -308,9 +309,9 @@ class TimedDriver(Driver):
         self.await_drift()
 
     def await_detection(self) -> None:
-        """Run until the delayed work, such as noticing a failed link, is done.
+        """Run until the postponed work, such as noticing a failed link, is done.
 
-        Later work is not delayed.
+        From now on, new work is no longer postponed.
         """
         if not self.schedule.lateness:
             return

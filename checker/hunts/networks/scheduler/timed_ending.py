@@ -177,7 +177,7 @@ class TimedEnding:
     def suspects(self, haste: int = 1) -> list[Failure]:
         """Return a suspected failure for each property that has been unmet for too long.
 
-        The elapsed time and steps are multiplied by `haste`, so 2 predicts upcoming suspicions.
+        With `haste=2`, elapsed time and steps count double, which predicts upcoming suspicions.
         """
         lapses = self.lapses
         found = []

@@ -109,7 +109,7 @@ class Timeline:
             self.judge()
         if lapses.current and not self.judgement.ending:
             lapses.prolong(time, len(running.steps))
-            if running.is_calm or not running.due_moves():  # `is_calm`: due moves were tried
+            if running.is_calm or not running.due_moves():  # a calm run has tried its due moves
                 self.count_lateness(time)
         if not self.judgement.ending:
             self.agenda.move_to(time)

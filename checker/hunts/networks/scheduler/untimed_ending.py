@@ -86,8 +86,8 @@ class UntimedEnding:
     def close_held(self, failing: list[list[Failure]], good_rounds: int) -> None:
         """End the run as passed, and add the properties that were recently false to `relapsing`.
 
-        Timeouts may break a property in every round, and messages repair it. That is no proved
-        violation, since no state repeats if a counter grows.
+        For example, a timeout breaks a property in every round, and a message repairs it. Only a
+        repeated state would prove a violation, and a growing counter prevents that.
         """
         if not self.running.has_ended:
             recent = failing[-LATE_ROUNDS:] if good_rounds > 2 * LATE_ROUNDS else []

@@ -1,10 +1,11 @@
 """Find cycles in the state graph after a search on Spark, to check that a protocol terminates.
 
-The search stores no edges, only the distinct *changes* that the protocol's steps make. A change
-lists the old and new value of each *slot* (a node or channel) that a step writes. A cycle restores
-every slot, so it uses only changes that other changes can undo. That rules out most changes. One
-more scan of all states regenerates the edges that make the remaining ones. The Spark driver then
-finds the strongly connected components of those edges.
+The search stores no edges. It stores only the distinct *changes* that steps make, such as "node A
+goes from value x to value y". A cycle returns to its first state, so each of its changes must be
+undone. Most changes can never be undone, and are ruled out.
+
+The states are then scanned again, to compute the edges that make the remaining changes. The Spark
+driver looks for cycles among those edges.
 """
 
 from __future__ import annotations
@@ -31,7 +32,8 @@ from .tasks import EdgeScan, partition_of
 if TYPE_CHECKING:
     from .frontier import DistributedSearch
 
-# With at most this many reversible changes, the scan skips states in which none of them applies.
+# The scan for edges skips a state if no reversible change applies to it. This test is made only if
+# there are at most this many such changes.
 MAX_PREFILTER_CHANGES = 1 << 6
 MAX_DRIVER_EDGES = 20_000_000  # larger graphs are first trimmed on Spark
 
@@ -78,9 +80,8 @@ def check_cycles(search: DistributedSearch) -> Cycles:
 def reversible_changes(changes: Collection[Change]) -> list[Change]:
     """Return the changes that other changes can undo, since only they can lie on a cycle.
 
-    A change lists (slot, old value, new value) for each slot that a step alters. Build a graph of
-    values, with an edge from the old to the new value of each triple. A change is kept only if all
-    its edges lie on cycles of that graph.
+    A change lists (slot, old value, new value) for each node or channel that a step alters. For
+    example, x -> y can be undone if other changes give y -> z and z -> x in the same slot.
     """
     value_ids: dict[tuple[int, int], int] = {}  # by slot and value
     change_index = []

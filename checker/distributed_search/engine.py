@@ -238,8 +238,8 @@ def make_exploration(
     counterexamples = record_violations(search)
     failed = None if search.failed is None else search.failure()
     counts = replace(count(search), unfair_cycles=cycles.unfair, waiting_cycles=cycles.waiting)
-    # Add the liveness counterexamples. `not_shortest` names the properties that may have shorter
-    # ones.
+    # Add the liveness counterexamples. `not_shortest` names the properties for which a shorter
+    # counterexample may exist.
     not_shortest = cycles.liveness.merge_into(counterexamples)
     verdicts = decide_verdicts(
         model,

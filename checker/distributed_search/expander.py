@@ -37,9 +37,9 @@ from .values import ValueIdMap
 
 SENT_CACHE_BITS = range(10, 23)  # log2 of the size of a task's cache of sent fingerprints
 CHANGE_BATCH_SIZE = 1 << 12
-# Added to a violation's predicate number if the violation is in a state that proved quiescent only
-# when it was expanded. Such a violation is filed under a successor's path, for sorting, so the last
-# step of that path must be dropped.
+# A flag that is added to a violation's predicate number. It means that the last step of the
+# violation's path is a dummy, which only affects sorting and must be dropped. It is used for
+# violations in quiescent states that are found by expanding the state.
 AFTER_EXPANSION = 1 << 32
 
 
@@ -62,7 +62,8 @@ class Expander:
             context=replica.context._replace(cache=NO_CACHE),  # share no memoized tables
         )
         self.tables = self.search.tables
-        # A user's network may hold classes of the same name, which only the codec tells apart.
+        # A user's model may have two classes with the same name. So hash its values with the codec,
+        # which tells such classes apart.
         if model.semantics.runs_handlers:
             assert not self.tables.values
             self.tables.fingerprints = PortableFingerprints(replica.codec)
@@ -103,8 +104,8 @@ class Expander:
         self.sent = np.zeros(1 << bits, np.uint64)  # a lossy cache of the shuffled fingerprints
         self.sent_shift = np.uint64(64 - bits)  # a fingerprint's top bits are its cache index
         self._known_changes = frozenset(known_changes)
-        # Tell the kernel which step effects need no recording: only those that the driver has. An
-        # earlier task here may have recorded others, but been abandoned before it reported them.
+        # Let the kernel skip only the step effects that the driver already has. This process may
+        # know more, from a task that was abandoned before it reported them.
         known_firings = [
             firing
             for firing, (identifier, _) in self._change_by_firing.items()
@@ -199,9 +200,9 @@ class Expander:
         for index, prop in enumerate(properties):
             if prop.name in checker.violations and prop.name not in known:
                 label = int(labels[checker.violations[prop.name]])
-                # A state's own violation must sort after those in its successors. So report it
-                # under the path to the last possible successor, and add AFTER_EXPANSION to say that
-                # the last step is not real. Properties of kind RUN sort last.
+                # This violation must sort after those in the state's successors. So extend its path
+                # by a dummy step with the highest index, and flag that with AFTER_EXPANSION.
+                # Properties of kind RUN sort last.
                 last_step = (label + 1) * max(1, len(self.model.steps)) - 1
                 order = index + len(properties) if prop.kind is PropertyKind.RUN else index
                 yield index, last_step, AFTER_EXPANSION + order
@@ -223,9 +224,8 @@ class Expander:
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
             np.empty(CHANGE_BATCH_SIZE + steps, np.uint32),
         )
-        # `counts` holds the sizes of `kept`, `fresh` and `_firing_set`, and the kernel updates it.
-        # The kernel returns early if `fresh` or `_firing_set` is full, and is called again from
-        # `row`.
+        # The kernel returns early if `fresh` or `_firing_set` is full. The loop then calls it
+        # again, to continue from `row`.
         counts = np.array([0, 0, len(self._recorded_firings)], np.int64)
         row = 0
         while True:
@@ -263,8 +263,8 @@ class Expander:
         """Record how some successors differ from their parents, for cycle detection.
 
         `indices` selects the successors in `search.candidates`, and `origin` their parents in
-        `batch`. Differences are cached by *firing*: a hash of the step's memoized result and of the
-        fingerprint bits that it flips. So a successor is built only if its firing is new.
+        `batch`. Each difference is cached under a hash of the step's effect (a *firing*). A
+        successor is built only on a cache miss.
         """
         candidates = self.search.candidates
         # By value ID: the 64-bit hash of the value, which is the same in every process.
@@ -402,8 +402,8 @@ def change_id(change: Change) -> int:
 def checked_on_discovery(model: Model) -> Model:
     """Return a copy of the model without the checks that need a state's successors.
 
-    This is for models in which only expanding a state shows that it is quiescent. Each dropped
-    property becomes an invariant without predicates, so that all properties keep their indices.
+    For example, in a user's model only the successors show whether a state is quiescent. A dropped
+    property is replaced by an empty invariant, so that all properties keep their indices.
     """
     properties = tuple(
         prop
@@ -411,7 +411,8 @@ def checked_on_discovery(model: Model) -> Model:
         else replace(prop, kind=PropertyKind.EVERY_STATE, predicates=())
         for prop in model.properties
     )
-    # This turns reachability goals into invariants, whose counterexamples are the witnesses.
+    # `invariants_only` turns each reachability goal into an invariant. A path that violates the
+    # invariant reaches the goal.
     return invariants_only(replace(model, properties=properties))
 
 

@@ -1,12 +1,12 @@
 """Coordinate a breadth-first search of a model's states from the Spark driver, one job per level.
 
 Each state has an integer *label*: `parent label * number of steps + step index`. The label encodes
-the path to the state, so no parent pointers are stored. Labels also sort a level in the order in
-which a sequential search discovers it. So the counterexamples do not depend on the number of
-partitions. Before labels would overflow, each is replaced by its rank within the level.
+the path to the state, so no parent pointers are stored. Sorting a level by label gives the order of
+a sequential search. So the counterexamples do not depend on the number of partitions. If labels
+would overflow, the level is renumbered 0, 1, 2... (its *ranks*).
 
-With each level, the executors report the values (such as states of nodes) and the effects of steps
-that they have newly seen. The driver gives each value an ID that all processes share.
+After each level, the executors report the new values that they have seen, such as states of nodes.
+The driver gives each value an ID that all processes share.
 """
 
 from __future__ import annotations
@@ -222,7 +222,8 @@ class DistributedSearch:
         self.frontiers.append(files)
         self.levels = [len(states)]
         self.label_bound = len(states)
-        # Count only the idle states. Others may prove quiescent when they are expanded.
+        # Count only the states with no pending work. Others may prove quiescent when they are
+        # expanded.
         self.quiescent = sum(map(model.is_idle, states))
 
     def next_job(self) -> LevelJob:
@@ -508,8 +509,8 @@ def admitted_indices(model: Model) -> list[int]:
 def initial_violations(model: Model, states: Sequence[State]) -> Iterator[tuple[int, Location]]:
     """Yield (property index, location) for each property that one of `states` violates.
 
-    The location is (depth 0, position of the first violating state, property index). Its last item
-    only orders the violations of one state. A predicate that holds returns None.
+    The location is (depth 0, position of the first violating state, property index). Locations are
+    used to sort violations.
     """
     kinds = [kinds_checked_on_discovery(model, state) for state in states]
     for index, prop in enumerate(model.properties):
@@ -523,8 +524,8 @@ def initial_violations(model: Model, states: Sequence[State]) -> Iterator[tuple[
 def kinds_checked_on_discovery(model: Model, state: State) -> list[PropertyKind]:
     """Return the kinds of property that can be checked in `state` without its successors.
 
-    QUIESCENT properties are included only if the model declares the state idle. RUN properties also
-    require that the environment has no moves or faults left.
+    QUIESCENT properties are included only if the model says that no work is pending. RUN properties
+    also require that the environment has no moves or faults left.
     """
     kinds = [PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY]
     if model.is_idle(state):

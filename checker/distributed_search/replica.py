@@ -133,11 +133,11 @@ def declaration_order(network: Network) -> dict[str, list[str]]:
 
 
 def order_key(item: object) -> str:
-    """Return a key for a node's name, a move or a property that is the same in every process."""
+    """Return a process-independent key that identifies a node's name, a move or a property."""
     if isinstance(item, tuple | list):
         return json_digest([*map(order_key, item)])
-    # `canonical` includes a function's captured values. It is unfit for data, where its result may
-    # change with pickling, and so differ between processes.
+    # Encode functions with `canonical`, which includes their captured values. Encode data with the
+    # codec, since `canonical` may give another result once the data has been pickled.
     return digest(canonical(item) if callable(item) else ValueCodec().term(item))
 
 

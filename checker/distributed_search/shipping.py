@@ -178,8 +178,8 @@ def ship_system(system: System) -> ShippedSystem:
     gives the same network, and is pickled otherwise.
     """
     target: ShippedTarget
-    # `settings` is (params, assumptions, attributes). Only a model loaded again from files needs
-    # it.
+    # `settings` is (params, assumptions, attributes). It stays empty unless the executor loads the
+    # model from files.
     settings: tuple[Mapping[str, Any], ...] = ()
     if not isinstance(system, NetworkSystem):
         system.require_shippable()
@@ -240,8 +240,12 @@ def ship_file(target: str, project: Project, strings: Iterable[str]) -> ShippedF
 
 
 def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
-    """Pack a model object by pickling it. A failure is raised only when the result is sent."""
-    # If pickling fails, the code cannot be hashed. A random digest then matches no earlier one.
+    """Pack a model object by pickling it.
+
+    If pickling fails, the error is postponed until the packed model is sent to an executor.
+    """
+    # An object that cannot be pickled cannot be hashed. It gets a random digest, so that it matches
+    # no earlier model.
     if find_spec("pyspark") is None:
         return ShippedObject(
             uuid4().hex, pickled=None, original=value, error="shipping a function needs pyspark"

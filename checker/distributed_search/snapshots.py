@@ -1,9 +1,10 @@
 """Serialize a user's mutable nodes and messages, to send them between Spark processes.
 
-`codec.py` encodes immutable values as nested tuples, called *terms*. A state holds each mutable
-object as a frozen *form*: nested tuples that also record which parts of the object are shared. A
-form needs no further encoding, so it is sent as it is. A hash (*digest*) lets the receiver verify
-the object that it rebuilds.
+The search already keeps a frozen copy of each mutable object, made of nested tuples. This copy, the
+object's *form*, is sent as it is. The receiver rebuilds the object from it, and verifies the result
+against a hash (*digest*).
+
+Immutable values are left to `codec.py`, which encodes them as tuples called *terms*.
 """
 
 from __future__ import annotations
@@ -50,7 +51,9 @@ class SnapshotCodec(ValueCodec):
             self.portable.add(value.digest)
         if isinstance(value, FrozenPacket):
             return (value.form,)
-        (state,) = value.variants  # on Spark, each order of a dict is a state of its own
+        # A snapshot holds exactly one node state here. Spark does not merge states that differ only
+        # in the order of a dict.
+        (state,) = value.variants
         return state.form, self.term((value.name, state.timers))
 
     def rebuild_digested(self, digest: str, content: Term) -> Digested:

@@ -22,11 +22,11 @@ DEFINITIONS = (type, FunctionType, BuiltinFunctionType)
 
 
 class SymbolTable(References):
-    """Maps names to the objects reachable from `root`, and to any class of an imported module.
+    """A table that finds a model's classes, functions and sentinels by name.
 
-    Unlike in `References`, a function must be reachable from `root`, so that stored bytes cannot
-    choose code to run. The listed `modules`, and no others, are imported on demand: a handler may
-    have imported one late, in another process.
+    A class may come from any imported module. A function must be reachable from `root`, so that
+    stored bytes cannot choose code to run. Only the listed `modules` are imported on demand. That
+    is needed if a handler has imported a module in another process only.
     """
 
     def __init__(self, root: object = None, modules: Collection[str] = ()) -> None:

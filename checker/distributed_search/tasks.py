@@ -105,7 +105,7 @@ def with_errors_reported(
     partition: int,
     to_batch: Callable[[Report], pa.RecordBatch],
 ) -> Iterator[pa.RecordBatch]:
-    """Yield the output of `task`. If it fails in a file or in the model, yield an error report.
+    """Yield the output of `task`, and turn a storage error or a model error into an error report.
 
     `to_batch` wraps that report in a row of the task's output schema.
     """

@@ -133,8 +133,8 @@ class ValueIdMap:
         number for each local ID, the count of numbers per slot, and the values to send along.
         """
         block_ids = self.shared_ids[: len(self.tables.values)].copy()
-        # By local ID: how many values of its slot every process is known to have. A negative ID
-        # means that the value has no cluster-wide ID at all.
+        # `limits` gives, for each local value, the number of shared IDs in its slot. The value must
+        # be sent along if its shared ID is negative (it has none) or reaches that limit.
         limits = np.array(shared_counts, np.int32)[self.tables.slots]
         is_unshared = (block_ids < 0) | (block_ids >= limits)
         unknown = np.flatnonzero((is_used[: len(block_ids)] > 0) & is_unshared).tolist()
@@ -150,11 +150,11 @@ class ValueIdMap:
     def decoding_table(
         self, shared_counts: Sequence[int], extra_values: Iterable[SerializedValue], widths: bytes
     ) -> tuple[I32, I64]:
-        """Return a table from the value numbers in received states to local IDs, and its offsets.
+        """Return a table that translates the value numbers in received states to local IDs.
 
-        The table has one section per slot, which begins at that slot's offset. A section lists the
-        values that all processes know (`shared_counts`), then those sent along (`extra_values`),
-        and is padded with -1 to 2**width entries. Raises CorruptDataError.
+        The table has one section per slot, and the sections' offsets are returned too. A section
+        first lists the values that all processes know (`shared_counts`), and then `extra_values`.
+        It is padded with -1 to 2**width entries. Raises CorruptDataError.
         """
         ids = [self.local_ids[slot][:count] for slot, count in enumerate(shared_counts)]
         for value in extra_values:

@@ -1,8 +1,8 @@
-"""Help the Python engines to warn of a handler whose every call exceeds the model's bounds.
+"""Help the Python engines to warn about a handler whose results are always discarded.
 
-A bound, such as the state constraint, makes the search drop a step's successor. A `CutOffs` object
-lists the steps that may deserve the warning, as *awaited*. This module tells it when an awaited
-step stays within the bounds.
+The search discards a state that exceeds the model's bounds, such as the state constraint. A
+`CutOffs` object lists the steps that may deserve the warning (`awaited`). This module tells that
+object when a listed step leads to a state within the bounds.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 
 class Admissions:
-    """Tells `cut_offs` when an awaited step stays within the bounds, once per distinct input."""
+    """Tells `cut_offs` when a step on its list leads to a state within the model's bounds.
+
+    Each step is reported once per distinct input.
+    """
 
     def __init__(self, cut_offs: CutOffs | None) -> None:
         self.cut_offs = cut_offs
@@ -33,8 +36,8 @@ class Admissions:
         target_by_step = dict(zip(steps, targets, strict=True))
         for index in self.cut_offs.awaited_steps(model):
             step = model.steps[index]
-            # Skip a pruned or disabled step. A step with `needs_effect` may lack an edge only
-            # because it changed nothing, so it is not skipped for that.
+            # Skip a pruned or disabled step. A missing edge normally means disabled. But a step
+            # with `needs_effect` also has no edge if it ran and changed nothing.
             has_edge = index in target_by_step
             if target_by_step.get(index) == PRUNED or not (has_edge or step.needs_effect):
                 continue

@@ -181,8 +181,8 @@ def restore_states(
     for depth, (lo, hi) in enumerate(pairwise([*search.levels[1:], states]), 1):
         before = level
         search.frontier = []
-        # To break a cycle, partial-order reduction may have expanded old states again. This level's
-        # parents then lie before the previous level, and must be rebuilt first.
+        # The parents of this level may be older than the previous level, and must then be rebuilt
+        # first. That happens if partial-order reduction expanded old states again to break a cycle.
         if lo < hi and int(search.parent.read(lo, lo + 1)[0]) < search.levels[depth - 1]:
             parent_ids = np.unique(search.parent.read(lo, hi))
             restore_children(search, rebuild(search, parent_ids), parent_ids, lo, hi)

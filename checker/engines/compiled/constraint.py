@@ -17,10 +17,11 @@ from .tables.constraint_table import OUTSIDE, UNDECIDED, VARIES
 
 
 def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
-    """Turn steps that leave the state constraint into self-loops, so that they add no state.
+    """Drop the successors that violate the state constraint, by turning their steps into
+    self-loops.
 
-    `batch` must just have been expanded. Whether a step leaves the constraint is memoized by its
-    *reaction*, the id of its effect, so that most successors need not be built.
+    `batch` must just have been expanded. Where possible, the constraint's result is cached by the
+    id of the step's effect (its *reaction*). So most successors need not be built.
     """
     candidates = search.candidates
     table = search.tables.constraints
@@ -33,8 +34,8 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 
     reactions = candidates.reaction.take(indices)
     outcomes = table.outcomes.array.take(reactions)
-    # An UNDECIDED reaction has the same outcome in every state, so test one successor. With VARIES,
-    # the outcome depends on the rest of the state, so test every successor.
+    # A step effect marked UNDECIDED passes or fails the constraint in all states alike, so test one
+    # successor. An effect marked VARIES needs a test of every successor.
     if len(undecided := np.flatnonzero(outcomes == UNDECIDED)):
         distinct, first = np.unique(reactions[undecided], return_index=True)
         table.decide(distinct, successors(undecided[first]))
@@ -59,11 +60,11 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 def report_admitted(
     search: BatchExpander, cut_offs: CutOffs, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Report to `cut_offs` the steps that have led to a state within the constraint.
+    """Tell `cut_offs` which of its `awaited_steps` have led to a state within the constraint.
 
-    `cut_offs` finds the handlers whose every call leaves the constraint. Only its `awaited_steps`
-    are reported, once per memoized effect. `indices` are the successors within the constraint, and
-    `origin` their parents' rows in `batch`.
+    `cut_offs` uses this to warn about handlers whose results are always dropped. Each step effect
+    is reported once. `indices` are the successors within the constraint, and `origin` their
+    parents' rows in `batch`.
     """
     model = search.model
     steps = search.candidates.step.take(indices)

@@ -40,8 +40,9 @@ VALUE_MASK = (1 << VALUE_BITS) - 1
 class SlotChanges(NamedTuple):
     """Parallel arrays that list how reactions change the values of slots.
 
-    A *change* is what one reaction (the `owner`) does to one slot. Each (old value, new value) pair
-    that the change can cause is a *transition*, and has an entry in `source` and `target`.
+    A *change* is what one reaction (its `owner`) does to one slot, e.g. "append m to this channel".
+    A change may have several *transitions* from an old to a new value, e.g. [] -> [m] and [a] ->
+    [a, m].
     """
 
     owner: I64  # [change]
@@ -58,10 +59,10 @@ class EdgeList(NamedTuple):
 
 
 def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
-    """Return a mask of the step effects (*owners* of `changes`) that may lie on a cycle.
+    """Return a mask of the step effects that may lie on a cycle.
 
-    This is the largest set in which every change to a slot can be undone by effects of the set.
-    `owners` is the number of effects, and `values` the number of distinct values.
+    An effect is kept if the kept effects can undo all its `changes`. `owners` is the number of
+    effects, and `values` the number of distinct values.
     """
     owner = changes.owner
     order = np.argsort(changes.source, kind="stable")  # `components` needs sorted sources
@@ -124,11 +125,11 @@ def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
 
 
 def append_transitions(tables: Tables, looked_up: list[tuple[int, int]]) -> I64:
-    """Return the rows (change, old value, new value) for the changes that append to a channel.
+    """Return how appending messages changes channels, as rows (change, old value, new value).
 
-    `looked_up` lists (number of the change, trie node). The node's entries map the channel's old
-    value id to its new one. A key has the node in its high bits and the old value id in its low
-    VALUE_BITS, so sorting the keys groups them by node.
+    `looked_up` lists (number of the change, node of the lookup trie). That node maps each old
+    content of the channel to the new content. The trie's keys have the node in their high bits, so
+    sorting groups them by node.
     """
     entries = tables.lookup.entries
     keys = np.fromiter(entries, np.int64, len(entries))
@@ -145,9 +146,9 @@ def receive_transitions(
 ) -> list[I64]:
     """Return how receiving a message changes channels, as rows (change, old value, new value).
 
-    `taken` lists (number of the change, message). Each applies to every channel content that starts
-    with the message. `both` lists the receives that also append to the same channel, each with the
-    trie node that maps the channel's contents before the append to those after it.
+    `taken` lists plain receives, as (number of the change, message). A receive applies to every
+    channel content that starts with its message. `both` lists the receives that also append to the
+    same channel. Their third item is the trie node that looks up the result of the append.
     """
     head = tables.head.array[: len(tables.values)]
     tail = tables.tail.array
@@ -206,8 +207,8 @@ def candidate_edges(search: StateGraph) -> EdgeList | None:
     if search.reversible_cache is None or search.reversible_cache[0] != table_size:
         search.reversible_cache = table_size, reversible_reactions(search)
     reversible = search.reversible_cache[1]
-    # An edge stores its reaction in 16 bits, and all higher ids as UNKNOWN_REACTION. So that id is
-    # wanted if any of the higher ones is.
+    # Reaction ids that are too large for an edge's 16 bits are all stored as UNKNOWN_REACTION. Keep
+    # those edges if any of these reactions can be undone.
     wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
     wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
     wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()

@@ -74,7 +74,7 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
         return None
     hints = model.hints
     key = (step.action, step.arguments)
-    # This hint claims that, given one slot's value, the step needs only part of its footprint.
+    # A `dynamic_footprints` hint uses one slot's value to narrow the step's footprint.
     if key in hints.dynamic_footprints:
         slot, select_footprint = hints.dynamic_footprints[key]
         footprint = select_footprint(state[slot])
@@ -83,7 +83,7 @@ def hint_violation(model: Model, step: Step, state: State) -> str | None:
                 f"{step} is enabled, but the footprint that {model.layout.slots[slot].name}"
                 " selects disables it or exceeds its static footprint"
             )
-    # This hint claims that one slot's value limits the channels that the step sends to.
+    # An `append_bounds` hint uses one slot's value to limit the channels that the step sends to.
     if key in hints.append_bounds:
         slot, append_bound = hints.append_bounds[key]
         # The hint restricts only appends. A step may also change what it reads or receives from.

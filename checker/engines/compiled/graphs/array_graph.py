@@ -134,7 +134,7 @@ class ArrayGraph(ExploredGraph):
             edges = edges[is_open[graph.target[edges]]]
             targets = graph.target[edges]
             np.minimum.at(arrival, targets, edges)
-            # Keep each target once: for the edge with the lowest index that reaches it.
+            # Several edges may reach the same target. Keep only the one with the lowest index.
             level = targets[arrival[targets] == edges].astype(np.int64)
             is_open[level] = False
 
@@ -228,12 +228,13 @@ class ArrayGraph(ExploredGraph):
     def apply_fairness(
         self, scc_ids: Integers, source: Integers, edges: Integers
     ) -> tuple[Integers, Integers, Mask]:
-        """Drop the edges of unfair SCCs, and mark the unfair losses among the remaining edges.
+        """Drop the edges of unfair SCCs, and mark the remaining edges that lose a message unfairly.
 
-        An SCC is unfair if it never takes a class that is enabled in all its states. Returns the
-        remaining (source, edges), and a mask that is false where an edge loses a message that its
-        SCC never delivers. The given `edges` lie within SCCs, and leave the states `source`.
-        `scc_ids` has each state's SCC.
+        An SCC is unfair if a fairness class is enabled in all its states but never taken. A loss is
+        unfair if the SCC never delivers that message. Returns the remaining `source` and `edges`,
+        and a mask that is false for the unfair losses.
+
+        All given `edges` must lie within SCCs. `scc_ids` has each state's SCC.
         """
         fair = self.is_fair[self.edges.step[edges]]
         # `taken`, `always`, `starved` and `lost` hold pairs of an SCC and a class, each packed into

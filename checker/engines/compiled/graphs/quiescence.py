@@ -1,8 +1,7 @@
 """Find the quiescent states during a search, and check the properties that apply only there.
 
-A state is quiescent if no step of a node can change it. The bundled protocols declare which states
-are so. For a user's model, which this module serves, that is known only once the state's successors
-have been computed.
+A state is quiescent if no step of a node can change it. This module serves users' models, where
+only a state's successors show that. The bundled protocols declare their quiescent states instead.
 """
 
 from __future__ import annotations

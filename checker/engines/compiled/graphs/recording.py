@@ -67,7 +67,7 @@ class RecordedGraph:
                 kept |= candidates.has_effect[: len(kept)]
             degree[:] = np.bincount(row[kept], minlength=count)
             target, step = target[kept], step[kept]
-        # Append an edge for each pruned step to the edges of the states in which it was pruned.
+        # A pruned step gets an edge to -1 from each state in which it was pruned.
         for index, rows in candidates.pruned.items():
             if len(rows := rows[rows < count]):
                 ends = np.cumsum(degree, dtype=np.int64)[rows]
@@ -138,7 +138,7 @@ def list_edges(model: Model, candidates: Candidates, rows: int, first_new: int) 
         target,
         step,
     )
-    # These only look like self-loops: they leave the constraint.
+    # Steps that violate the state constraint were disguised as self-loops. Give them the target -1.
     for origin, indices in candidates.outside:
         # By row: what to add to a candidate's index to get that of its edge.
         shift: Integers = np.cumsum(size, dtype=np.int64) - size - start

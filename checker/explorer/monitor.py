@@ -91,7 +91,7 @@ class Monitor:
                 self.record_violation(prop, [last], cycle)
         for index, since in self.waiting.items():
             self.record_violation(self.instances[index], [since, last], cycle)
-        # A property of recurring states stays undecided while any step is still enabled.
+        # A property about what happens infinitely often stays undecided while a step is enabled.
         return {
             prop.name
             for prop in properties

@@ -79,7 +79,7 @@ class Planner:
         weights = new_weights()
         if event == "move":
             # Moves and faults get a huge weight at the planned positions, and a tiny one in
-            # between. Even then, one is taken if no node has a step.
+            # between. The tiny weight still lets them happen if no node has a step.
             held = ScaledMoves(weights, self.is_move, 1 / PRIORITY)
             due = ScaledMoves(weights, self.is_move, PRIORITY)
             start = 0

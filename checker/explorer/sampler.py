@@ -99,10 +99,10 @@ class SampledRun:
         Steps are drawn until one is enabled, and only the drawn steps are evaluated. The
         probabilities are the same as if all steps had been evaluated first.
 
-        A handler call has one step for each outcome. The draw includes the first, and the later
-        ones that this search has seen enabled. `later_outcomes` maps those to the first. If all
-        steps were included, rebuilding the model with more steps would change the run, and could
-        lose a violation.
+        A handler call has one step for each outcome. The first outcome can always be drawn. A later
+        outcome can be drawn once this search has seen it enabled. Without that rule, a rebuild that
+        adds steps would change the run, and could lose a violation. `later_outcomes` maps each such
+        later step to its call's first step.
         """
         graph = self.graph
         node = self.node
@@ -276,8 +276,8 @@ class RunLedger:
         # Property names by index, including the built-in no_exception.
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
         self.pending = set(self.names)  # indices of the properties without a trace so far
-        # Whether the search may end early. With only reachability goals, it spends its whole budget
-        # looking for exceptions.
+        # Whether the search may end early. If all properties are reachability goals, it goes on
+        # looking for exceptions until its budget is spent.
         self.can_finish = any(p.kind is not PropertyKind.REACHABILITY for p in model.properties)
         self.counterexamples: dict[str, SampledCounterexample] = {}  # by property name
         # The runs so far, their total number of steps, and the length of the longest.
@@ -320,8 +320,8 @@ class RunLedger:
         remaining = self.pending - {EXCEPTION} if self.can_finish else self.pending
         if not remaining or (self.max_runs is not None and self.run_count >= self.max_runs):
             raise StopSampling
-        # Treat a suspected hang as a counterexample here, if it needs no fault or unusual delay. It
-        # would recur in most later runs, and make each very long.
+        # A suspected hang can stop the search too, if it needs no fault or unusual delay. Such a
+        # hang would recur in most later runs, and make each very long.
         hangs = {name for name, suspicion in self.suspicions.items() if suspicion.deviations == ()}
         hangs.discard(NO_EXCEPTION)  # a task that died of an exception makes no run longer
         if not self.stop_at.isdisjoint([*self.counterexamples, *hangs]):

@@ -141,7 +141,10 @@ def search_with(
 
 
 def decisive_properties(system: System, model: Model) -> frozenset[str]:
-    """Return the properties whose violation fails the search: required or selected, no goals."""
+    """Return the required or selected properties, whose violation makes the search fail.
+
+    Reachability goals are left out.
+    """
     names = [prop.name for prop in model.properties if prop.kind is not PropertyKind.REACHABILITY]
     required = [name for name in names if system.is_required(name) or name in system.selected]
     return frozenset([*required, NO_EXCEPTION])
@@ -198,7 +201,8 @@ def search_model(
         if name in sampler.counterexamples:
             found = sampler.counterexamples[name].counterexample
             is_real = partial(has_real_times, builder.system, model, name)
-            # Always shrink a path that only rounded durations allow: the result may be real.
+            # Always shrink a path that needs rounded durations. A shorter path may also be possible
+            # with the exact durations.
             if name not in ending.shrunk and (options.shrinks or not is_real(found)):
                 publish()
                 with confirming(), hurry_when(is_late):

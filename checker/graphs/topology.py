@@ -87,10 +87,10 @@ class Topology:
         return restricted(graph, kept)
 
     def without(self, graph: Graph, gone: Sequence[str], ranked: Sequence[str]) -> Iterator[Graph]:
-        """Yield subgraphs of `graph` that lack nodes of `gone`. Required nodes are never deleted.
+        """Yield subgraphs of `graph` with nodes of `gone` deleted. Required nodes always stay.
 
-        If the deletion splits a component, the first candidate keeps only the side with the
-        earliest node of `ranked`. The second keeps both sides and a path between them.
+        The deletion may split a component. Then the first subgraph keeps one side: the side whose
+        node comes first in `ranked`. The second keeps both sides and a path between them.
         """
         unneeded = {*gone} - self.required
         rest = editable(restricted(graph, graph.keys() - unneeded))

@@ -56,8 +56,8 @@ class HuntRun(ABC):
 
     # One failure for each property that the run violates.
     failures: tuple[Failure, ...] = field(default=(), kw_only=True)
-    # The number of repeats of one move at which the run begins to fail. `shrink` sets it if it has
-    # only reduced that number.
+    # How often one move must repeat for the run to fail. `shrink` sets this if it has only cut
+    # repeats from the run.
     threshold: Threshold | None = field(default=None, kw_only=True)
 
     @property

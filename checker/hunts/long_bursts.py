@@ -1,9 +1,9 @@
 """Choose which random runs repeat one action about a thousand times, and when they stop.
 
 Real queues often hold about a thousand items, so it takes such a *long burst* to overflow one. A
-long burst costs as much as a hundred usual runs. So bursts are planned for each *pattern* of
-repetition, such as publishing while a peer is away, and not for each size limit in the user's code.
-A burst ends early if no node's data is still growing, and no known limit lies ahead.
+long burst costs as much as a hundred usual runs, too much to try every size limit in the user's
+code. Instead, bursts are planned by *pattern*, such as publishing while a peer is away. A burst
+ends early once the nodes' data has stopped growing and all known limits are passed.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from roamcheck.nodes.limits.reading import MAX_LIMIT, MAX_LONG_LIMIT, Limit
 
 from .bursts import USUAL_LIMITS, longest_burst
 
-LENGTH = MAX_LONG_LIMIT + 2  # `len(queue) > LIMIT` lets one more in
+LENGTH = MAX_LONG_LIMIT + 2  # a queue that tests `len(queue) > LIMIT` holds one extra item
 # One seed for each pattern. All are among the first 20, and none is used by `bursts.py`.
 SEEDS = 3, 8, 11, 13, 16, 18
-# Long bursts recur periodically, since `--seed` may skip the low `SEEDS`. The short period applies
-# if the code has a large limit. The long one fits once into the default number of runs. Both are
-# prime, to avoid coinciding with other special runs.
+# The number of seeds after which long bursts recur, since `--seed` may skip the low `SEEDS`.
+# `PERIOD` applies if the code has a large limit. The longer period fits once into the default
+# number of runs. Both are prime, to avoid coinciding with other special runs.
 PERIOD = 199
 PERIOD_WITHOUT_LIMITS = 1_999
 STEPS_PER_REPEAT = 20  # on average; a burst that takes more is cut short
-ROUND_LIMITS = 1_000, 1_024, 512, 500, 256  # the likeliest values of a limit that was not read
+ROUND_LIMITS = 1_000, 1_024, 512, 500, 256  # guesses for a limit not found in the code
 NAMED_ATTRIBUTES = 2  # in the note on growth, which should fit one row
 FIRST_LOOK = 16  # the number of repeats before the nodes' sizes are first measured
 # The number of repeats between the last two measurements of the nodes. It is small, or a table that
@@ -60,7 +60,9 @@ def is_long(repeats: int) -> bool:
 
 
 class Repeats:
-    """Counts a long burst's repeats. It stops early if no node grows and no limit is ahead."""
+    """Counts a burst's repeats. Stops early once the nodes stop growing and all limits are
+    passed.
+    """
 
     def __init__(
         self,
@@ -118,7 +120,7 @@ def find_threshold(
     # tries.
     values = [*long_limits(limits)[::-1], *ROUND_LIMITS]
     guesses = [value + more for value in values for more in (1, 0, -1, 2)]
-    if repeats < LENGTH:  # it probably ended at its first failing repeat
+    if repeats < LENGTH:  # the burst probably stopped as soon as it failed
         guesses.insert(0, repeats - 1)
     guesses.insert(0, short)
     passing = 0

@@ -72,10 +72,9 @@ def doubt_of_weights(rows: Rows) -> str | None:
 def may_be_contacts(rows: Rows) -> bool:
     """Return whether the rows may have the form `time a b`, rather than `a b weight`.
 
-    The sign is that the last two columns share values which the first lacks. That can happen by
-    chance: a sorted list of links lacks its highest nodes in the first column, and a weight may
-    equal such a node. So if the first column also looks like nodes, the last two must share at
-    least half of their values.
+    The sign is that columns 2 and 3 share values that column 1 lacks. In a sorted list of links, a
+    weight may equal such a node by chance. So if column 1 also looks like nodes, the other two must
+    share at least half of their values.
     """
     firsts, seconds, thirds = map(set, zip(*rows, strict=True))
     shared = seconds & thirds

@@ -93,7 +93,7 @@ def name_cut_by_comment(text: str, links: list[Line]) -> str | None:
         if not IGNORED.search(original):
             continue
         for name in ends(line):
-            # If only spaces separate the names, then no name contains one.
+            # Require a separator other than a space: only then can a name contain a space.
             found = re.search(rf"[,;|\t>–-] *({re.escape(name)}{NAME_SUFFIX})", original)
             if found:
                 return found[1]

@@ -29,9 +29,9 @@ from .settings import NetworkHunt
 
 MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take all steps
 MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
-CHEAP = 100  # larger limits are tried only in every other lap (rotation) through the patterns
-CROWD_MARGIN = 2  # `len(table) > LIMIT` lets one more in
-EXACT_LAPS = 3  # in every third lap through the patterns, bursts end exactly at a limit
+CHEAP = 100  # limits above this are tried only in every second pass through `PATTERNS`
+CROWD_MARGIN = 2  # a table that tests `len(table) > LIMIT` holds one extra entry
+EXACT_LAPS = 3  # in every third pass through `PATTERNS`, bursts end exactly at a limit
 SPARE_MOVES = 8  # room for the moves that follow a burst
 # Seeds use these patterns in rotation. A random choice would often miss one in so few runs.
 PATTERNS = Pattern.AWAY, Pattern.CYCLE, Pattern.HURRIED, Pattern.AWAY, Pattern.STEADY
@@ -107,7 +107,10 @@ class BurstSettings:
 
 
 def budget_for(limit: int) -> int:
-    """Return a bound on moves that allows two bursts at `limit`, or two moves per repetition."""
+    """Return a move budget with room for twice the longest burst for `limit`.
+
+    A run may make two bursts, or need two moves for each repeat.
+    """
     return 2 * bursts.longest_burst(limit) + SPARE_MOVES
 
 
@@ -146,7 +149,7 @@ def has_room(network: Network, limits: Sequence[Limit]) -> bool:
 
 
 def open_bounds(hunt: NetworkHunt, hooks: NetworkHooks) -> Iterator[str]:
-    """Yield the name of each library bound that a parameter can raise, unless the user set it."""
+    """Yield the library bounds that a burst may raise. Bounds that the user has set are kept."""
     function = hunt.factory.function
     plain = function_of(function)
     is_library = plain is not None and hooks.hides_file(plain.__code__.co_filename)

@@ -153,7 +153,9 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return work(launcher)
 
     def long_run(self, recipes: list[Recipe], launcher: Launcher) -> FastRun | None:
-        """Return the first long burst that fails, or else the last one that could be judged."""
+        """Run each recipe's burst, and return the first failing run, or else the last finished
+        run.
+        """
         assert self.long_bursts is not None
         latest = None
         growing: dict[str, int] = {}
@@ -217,10 +219,10 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
         return None
 
     def why_no_crowd(self, settings: BurstSettings, name: str) -> str:
-        """Return a note on why large values of the bound `name` are not tested, or "" if they are.
+        """Return a note if large values of the bound `name` cannot be tested, or else "".
 
-        They are not tested if the model already fails at the default plus one. A model written for
-        one subscriber fails with two, so its failure with many would be no sign of an overflow.
+        The test is to raise the bound by one. For example, a model written for one subscriber
+        already fails with two. Its failure with many would then be no sign of an overflow.
         """
         size = settings.crowds[name] + 1
         burst = settings.crowd(name, size)
@@ -297,7 +299,7 @@ class GraphHunter(SeedHunter[GraphRun, GraphFinding]):
     def trace_unfinished(self, run: FastRun) -> Trace | None:
         """Return a trace of the start of an endless run, or None if its graph is too large.
 
-        If possible, the trace omits the moves after the run has already become endless.
+        If the first few moves suffice to make the run endless, the trace may omit the rest.
         """
         if len(run.graph) > SMALL:
             return None

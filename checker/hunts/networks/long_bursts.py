@@ -1,11 +1,11 @@
 """Find overflows of large queues in a user's network, by repeating a move about a thousand times.
 
-Such a repetition is a *long burst*, and its `Recipe` lists the moves. Most recipes are useless: a
-queue may fill only under one move, and only while a peer is away. So a *survey* first tries
-(*probes*) many recipes for a few repeats each, and picks some for each node attribute that grows.
+Such a repetition is a *long burst*, and its `Recipe` lists the moves. Most recipes fill no queue.
+So a *survey* first probes many recipes with a few repeats each. It keeps some of those that make a
+node's data grow.
 
-A block of consecutive seeds, a *lap*, shares one survey, which is the same in every process. A
-failing burst is shrunk by rerunning it with fewer repeats.
+A *lap* is a block of consecutive seeds. They share one survey, which is the same in every process.
+A failing burst is shrunk by rerunning it with fewer repeats.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ class LongBurstHunter:
 
     @contextmanager
     def maker(self, lap: int, launcher: Launcher) -> Iterator[LongBurstMaker]:
-        """Yield a maker on the smallest network with a link. `lap` seeds its graph and schedule."""
+        """Yield a `LongBurstMaker` for a smallest network with a link, seeded by `lap`."""
         rng = Random(f"long bursts {lap}")
         sizes = self.hunt.nodes
         sizes = sizes[1:2] if sizes[0] == 1 < len(sizes) else sizes[:1]
@@ -228,10 +228,11 @@ class LongBurstHunter:
 def most_telling(probes: Sequence[Probe], events: Sequence[Key], has_limit: bool) -> list[Recipe]:
     """Return the recipes that deserve a long burst, the simplest first.
 
-    For each pattern of repetition, such as "steady", recipes are chosen until they cover every
-    attribute that grows. A recipe without a pattern is more complex, so it must grow an attribute
-    that no chosen recipe grows. Any room left goes to other moves with the same effects. If nothing
-    grows but the code has a large limit, each pattern gets one burst.
+    A recipe is chosen if it makes a new attribute grow. "New" is judged separately for each pattern
+    of repetition, such as "steady". A recipe without a pattern is more complex, so its attribute
+    must be new to all patterns. Spare places go to other moves with the same effects.
+
+    If nothing grows but the code has a large limit, each pattern gets one burst.
     """
     steady = {(p.recipe.repeated, p.grown) for p in probes if p.pattern == "steady"}
     covered: dict[str, set[str]] = {"": set()}  # by pattern; "" has the attributes of all

@@ -34,11 +34,11 @@ from roamcheck.checker.support.winding_up import shrinking
 EDIT_BUDGET = 100_000  # only a failure that needs a large network uses it up
 HUNT_BUDGET = 20_000  # for each hunt on fewer nodes
 SHORT_HUNT_BUDGET = 4_000  # for a hunt that is less likely to succeed
-RUNS_PER_PAIR = 25  # a hunt's most runs per pair of nodes; a tiny network's runs soon repeat
+RUNS_PER_PAIR = 25  # the most new runs per pair of nodes; a tiny network's runs soon repeat
 FINAL_BUDGET = 10_000  # for dropping steps
 NODE_COST = 8  # the steps charged per node, for building it and trying its disabled moves
 SMALL = 8  # up to this many nodes, a hunt costs less than a few edits of a large run
-QUICKLY_COMPILED = 32  # above this many nodes, shrinking on is quicker than confirming the run
+QUICKLY_COMPILED = 32  # a run with more nodes is quicker to shrink further than to confirm
 # The steps of a run with a long pause are divided by up to this before they are charged to a
 # budget. Otherwise few candidates could be tried.
 MOST_DISCOUNT = 8
@@ -196,8 +196,8 @@ class Shrinker:
         if not schedules:
             yield self.runner.follow(script.graph, script.steps, max_steps)
         elif REST in script.steps:
-            # Also try the script without its waits for rest (`REST`). An edit may add messages,
-            # which those waits would deliver too soon.
+            # Also try the script without `REST` steps, which wait for pending messages. An edit may
+            # add messages, and those steps would deliver them too soon.
             hurried = [step for step in script.steps if step != REST]
             yield self.runner.follow(script.graph, hurried, max_steps)
         for _ in range(schedules):
@@ -284,7 +284,10 @@ def drop_links(shrinker: Shrinker) -> Iterator[Script]:
 
 
 def drop_moves(shrinker: Shrinker) -> Iterator[Script]:
-    """Yield scripts without some moves, also with their link changes made from the start."""
+    """Yield scripts with some moves dropped.
+
+    If those moves changed links, also try a graph that has the changes from the start.
+    """
     for block in shrinker.cuts(shrinker.move_positions):
         run = shrinker.best
         script = shrinker.without(block)

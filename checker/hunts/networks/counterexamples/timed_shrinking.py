@@ -78,11 +78,11 @@ class TimedShrinker(Shrinker):
         self.reduce(None)
 
     def close_sooner(self) -> None:
-        """Make a run that ends in a cycle reach that cycle sooner after its last move.
+        """Shorten the part of the run between its last move and its final cycle.
 
-        Random delays keep states from repeating. So only the first steps after that move keep
-        theirs, and the rest get fixed delays. Each further try keeps twice as many steps, since the
-        failure may need their delays. Doubling takes few tries, so no budget applies.
+        Random delays keep states from repeating, so switch to fixed delays after the last move. The
+        failure may need some random delays, so each new try switches twice as late. That takes few
+        tries, so no budget applies.
         """
         run = self.best
         if run.loop is None or self.is_small_enough():
@@ -113,7 +113,7 @@ class TimedShrinker(Shrinker):
 
     def reduce(self, spans: int | None) -> None:
         self.use(spans)
-        if self.best.length > MOST_COST:  # or each candidate would repeat the long tail
+        if self.best.length > MOST_COST:  # shorten a long run first, to make candidates cheaper
             self.close_sooner()
         self.budget = SMALL_BUDGET
         self.try_edit(around_moves)
@@ -159,9 +159,9 @@ class TimedShrinker(Shrinker):
 
 
 def around_moves(shrinker: Shrinker) -> Iterator[Script]:
-    """Yield scripts on tiny graphs around the nodes of a few random moves.
+    """Yield scripts on tiny graphs that keep the nodes of a few randomly chosen moves.
 
-    Each also keeps some neighbours, and the lowest or highest name, which may be a root.
+    Each graph also keeps some neighbours, and the first or last node by name, which may be a root.
     """
     run = shrinker.best
     graph = run.graph
@@ -186,9 +186,10 @@ def around_moves(shrinker: Shrinker) -> Iterator[Script]:
 
 
 def sooner(shrinker: Shrinker) -> Iterator[Script]:
-    """Yield scripts that take less time: with only the moves, then with less time before a move.
+    """Yield scripts that take less simulated time.
 
-    Most cuts remove all the time since the previous move, or whole timer periods.
+    The first has only the moves. The others shorten the wait before a move, usually to zero or by
+    whole timer periods.
     """
     yield Script(shrinker.best.graph, shrinker.best.moves)
     number = 0

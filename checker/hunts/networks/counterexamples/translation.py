@@ -49,8 +49,8 @@ Label = tuple[str, ...]  # an action, and the values of the arguments that say w
 Look = dict[str, str]  # a state, as the text of each non-empty slot by the slot's label
 # The compiled steps for one step of a run, beginning with any waits, and the state after them.
 Way = tuple[tuple[int, ...], State]
-# A `Label` omits these arguments, so a step matches whatever their values. "connection" is included
-# since only trying the step for connection 0 reveals that the model needs more connections.
+# These arguments are ignored when steps are matched. "connection" is among them so that the step
+# for connection 0 is tried. Only that step reveals that the model needs more connections.
 VARIANT_ARGUMENTS = ("way", "which", "move", "message", "connection")
 DETOURS = 500  # how many states the search may visit beyond one for each step of the run
 # The most times that a run's final cycle is replayed. The compiled state also has flags for timer
@@ -121,7 +121,7 @@ class Texts:
     """Turns slot values into comparable text, which is the same for a node and its snapshot."""
 
     def __init__(self) -> None:
-        self.known: dict[int, tuple[object, str]] = {}  # keeping the value reserves its id
+        self.known: dict[int, tuple[object, str]] = {}  # holds each value, so its id is not reused
 
     def of(self, value: Any) -> str:
         if id(value) not in self.known:
@@ -137,7 +137,7 @@ class Texts:
         node = value.node
         if is_snapshot(node):
             node = getattr(node.restore(), "__dict__", None)
-        timers = [clock for clock in value.clocks if len(clock) > 1]  # without the bits of resets
+        timers = [clock for clock in value.clocks if len(clock) > 1]  # omit the timer-reset flags
         return stable_repr((node, value.links, value.up, timers))
 
 

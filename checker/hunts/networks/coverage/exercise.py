@@ -81,8 +81,8 @@ def exercise_of(
     for action, count in actions.items():
         if name := FAULT_NAMES.get("fail" if action.startswith(CRASH_IN_HANDLER) else action):
             faults[name] += count
-    # There were at least as many crashes as restarts. That catches crashes without a step of their
-    # own: one in `start`, or a second in one step.
+    # Count at least one crash per restart. Some crashes have no step of their own: a crash in
+    # `start`, or the second crash in one step.
     faults |= Counter(crashes=actions["recover"] + actions[CRASH_IN_HANDLER + "recover"])
     moving = {
         each for each in actions if each.removeprefix(CRASH_IN_HANDLER) in ("call", *MOVE_NAMES)
@@ -152,7 +152,7 @@ def activity_claims(
     # which has its own warning.
     yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
     if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
-        is_left_out = group.isdisjoint(layout.nodes)  # by the model's function
+        is_left_out = group.isdisjoint(layout.nodes)  # the model omits this component
         yield Shortfall.SILENT_GROUP, is_left_out or not group.isdisjoint(receivers)
 
 
@@ -182,7 +182,8 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
     def never_happens(key: Key) -> CodedWarning:
         action, nodes, _ = key
         name = move_name(key)
-        # Name the node if it is outside the graph, such as a phone, since every run has it.
+        # A node outside the graph, such as a phone, exists in every run. So the warning can name
+        # it.
         if nodes and nodes[0] not in running.graph and action not in ("call", "act", *actions.bare):
             name += f" of {nodes[0]}"
         text = f"the move {name} never happens: it was not enabled in any run that tried it"

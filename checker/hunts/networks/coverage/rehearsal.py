@@ -45,7 +45,9 @@ from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.warning_codes import CodedWarning
 
-NODES = 3  # the preferred size; with two nodes, a property of two named nodes would cover all
+# The preferred size. With only two nodes, a property that names two nodes would cover the whole
+# network.
+NODES = 3
 # The number of nodes rehearsed from a huge graph. Each takes milliseconds to start under the
 # guards.
 PART_NODES = 16
@@ -89,7 +91,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
     system = hunt.system(graph)
     network = system.network
     launcher = Launcher(system, ClassNodes).with_guards("this is a rehearsal")
-    if launcher.obstacle is not None:  # each run is then a search, with warnings of its own
+    if launcher.obstacle is not None:  # such models are searched, which gives the warnings
         return
     names = {*(hunt.selected or default_properties(network))}
     with launcher.guarding():

@@ -118,9 +118,7 @@ class Actions(dict[Key, list[SparseAction]]):
             require_node(name, layout.nodes, "a move")
 
     def numbered_key(self, move: Any) -> Key:
-        """Return a move's key. A Partition's key is its position, since its groups vary by
-        graph.
-        """
+        """Return a move's key. Partitions are numbered, since their groups vary with the graph."""
         if isinstance(move, Partition):
             return "block", (), str(self.blocks.setdefault(move, len(self.blocks)))
         return key_of(move)
@@ -231,7 +229,7 @@ class Actions(dict[Key, list[SparseAction]]):
         return self.moves(key)
 
     def callable_nodes(self, key: Key) -> list[str]:
-        """Return the nodes whose handlers a step may call, and in which a crash must be tried."""
+        """Return the nodes whose handlers this step may call. These nodes may crash during it."""
         layout = self.layout
         if key[0].removeprefix(CRASH_IN_HANDLER) in (
             "call",

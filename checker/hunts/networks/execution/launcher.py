@@ -250,7 +250,8 @@ class ModelCode:
             # which messages do.
             live.wire.on_set = partial(setattr, classes.guards, "live_call", self.watch)
         elif classes is not None:
-            # A state remembers its node's arguments for a restart, so graphs cannot share one.
+            # Each graph needs its own table of states, since a state holds its node's constructor
+            # arguments for restarts.
             classes.table = classes.new_table(merges_dicts=False)
             merger = Merger(classes.table, OWN_COPIES, ())
             states = [
@@ -302,7 +303,7 @@ class Launcher:
         self.known: dict[frozenset[object], ModelCode] = {}
         self.obstacle = why_not_fast(system.network)
         self.guarded_because: str | None = None
-        self.clock_seed = 0  # for all runs; with 0, each draws its own
+        self.clock_seed = 0  # the clock seed of every run; 0 lets each run draw its own
 
     def like(self, run: FastRun) -> Launcher:
         """Return a launcher with the clock seed and guards of `run`, so that its steps replay."""
@@ -322,8 +323,8 @@ class Launcher:
     @contextmanager
     def guarding(self, code: ModelCode | None = None) -> Iterator[None]:
         """Isolate the model's code, and then verify that it has changed nothing outside itself."""
-        # Leave the clock functions patched for the whole block, unless a move or frozen node may
-        # use one: the guards would not recognize a patched clock.
+        # Keep the clock functions patched for the whole block only if no move or frozen node may
+        # call them. The guards would not recognize a patched clock.
         keeps_clocks = code is not None and code.has_clock and code.trusts_moves
         with self.system.imports(), redirections().held() if keeps_clocks else nullcontext():
             try:
@@ -345,7 +346,7 @@ class Launcher:
                 raise UserCodeError(format_error(error)) from error
 
     def set_warnings(self) -> list[CodedWarning]:
-        if self.obstacle is not None:  # each run is then a search, with warnings of its own
+        if self.obstacle is not None:  # such models are searched, which gives the warnings
             return []
         with self.guarding():
             code = self.code_of(self.system.network)

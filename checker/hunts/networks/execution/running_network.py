@@ -51,7 +51,7 @@ LOCAL_ACTIONS = frozenset({"deliver", "timeout", "act"})  # they change no link,
 QUERIES = {"timeout": "timers", "early": "timers", "act": "actions"}
 # A `PendingCrash` can interrupt only a handler that sends. It waits this many steps for one.
 CRASH_STEPS = 8
-WHOLE_STARTS = 3  # the runs with no crash in `start`, for each run with such a crash
+WHOLE_STARTS = 3  # the odds against a crash in `start` are this many to one
 # A crash never interrupts these actions: most call no handler, and the rest are crashes themselves.
 UNCUT_ACTIONS = frozenset({"fail", "crash", "split", "mend", "block", "heal", RENEW, ON_REST})
 
@@ -194,7 +194,7 @@ class RunningNetwork:
                 else:
                     after = self.transitions.fire(layout.tried(actions)[0], self.state)
             except HandlerError as error:
-                self.catch_up()  # a violation that was missed comes first
+                self.catch_up()  # report an earlier violation rather than this error
                 if not self.has_ended:
                     self.record(key)
                     self.judgement.fail_with(error)
@@ -242,7 +242,10 @@ class RunningNetwork:
         return all(value_form(after[name]) == value_form(before[name]) for name in touched[::-1])
 
     def cuts_off(self, after: SparseState, changed: Collection[Part]) -> bool:
-        """Return whether `after` exceeds the bounds. Record the step's handlers in `cut_offs`."""
+        """Return whether the state `after` exceeds the model's `constraint` or `capacity`.
+
+        Also record in `cut_offs` which handlers the step has called.
+        """
         calls = self.cut_offs.calls("", self.layout.handler_calls.of_step or ())
         self.cut_offs.made.update(calls)
         if self.is_out_of_bounds(after, changed):
@@ -288,9 +291,10 @@ class RunningNetwork:
         return self.actions.pending_work(self.state)
 
     def due_moves(self) -> list[Key]:
-        """Return the moves that must eventually happen: listed moves, restarts and healing.
+        """Return the moves that must eventually happen: the network's `moves`, restarts and
+        healing.
 
-        A listed move is not due until its predecessor has been made.
+        An entry of `moves` is due only after its predecessor has been made.
         """
         left = self.state[BUDGET].moves
         unmade = {*left}
@@ -322,7 +326,7 @@ class RunningNetwork:
         return [each for each in self.offered(key[0], key[1][0]) if stable_str(each) == key[2]]
 
     def awaited_timers(self) -> Iterator[Key]:
-        """Yield the timeouts that `on_rest` waits for."""
+        """Yield the pending timeouts, except those of background timers."""
         for name in self.timer_nodes:
             for timer in self.offered("timeout", name):
                 if timer not in self.layout.net.background:
@@ -333,7 +337,7 @@ class RunningNetwork:
         return self.cut_offs.subject("receive", [payload(item)])
 
     def moves_left(self) -> float:
-        """Return how many more moves `concurrent_moves` allows until the network is next idle."""
+        """Return how many more moves `concurrent_moves` allows before pending work must finish."""
         return getattr(self.state[BUDGET], "concurrent_moves", ALL)
 
     def wants_renewal(self) -> bool:

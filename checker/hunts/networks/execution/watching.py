@@ -50,9 +50,9 @@ class DrawnOrders(BuiltOrders):
         if usage is Usage.SENDING and not observes_sends(effects.definition, type(effects.node)):
             return sorted(members, key=self.sort_key)
         ordered = super().ordered(source, members, usage, frame)
-        # Fall back on the guards if this kind of event cannot vary a set's order, or if the order
-        # was assumed not to matter. That assumption holds only for newly built sets, and this code
-        # cannot tell them from stored ones.
+        # Fall back on the guards in two cases. This kind of event may be unable to vary a set's
+        # order. Or the order was assumed not to matter, which is safe only for newly built sets.
+        # This code cannot tell new sets from stored sets.
         if self.has_assumed or effects.event not in MAY_ORDER:
             self.doubt = self.doubt or f"a set is iterated at {place_of(frame)}"
         return ordered
@@ -83,7 +83,7 @@ class CallWatch:
         self.is_hooked = is_hooked
         # Why the guards are needed. It is stored too, since a step may swallow `NeedsGuards`.
         self.doubt: str | None = None
-        self.unsettled: set[str] = set()  # where a set had orders that no seed draws
+        self.unsettled: set[str] = set()  # code locations where only some set orders are tried
 
     def __call__(self, effects: LiveCall, run: Callable[[], Any], call: object) -> Any:
         orders = DrawnOrders(effects)
@@ -99,7 +99,7 @@ class CallWatch:
             ORDERS.reset(outer)
             for place, usage, size in orders.loops:
                 # For a large set, only rotations of one order are tried. That suffices for a fold
-                # or a broadcast. Record any unknown use, for a warning.
+                # or a broadcast. If the loop's purpose is unknown, record its place for a warning.
                 if size > MAX_PERMUTED and usage is Usage.UNKNOWN:
                     self.unsettled.add(place)
             if orders.doubt is not None:

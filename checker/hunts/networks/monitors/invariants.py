@@ -30,7 +30,9 @@ class Invariants:
         self.unseen: set[Part] = set()  # what has changed since the thinned ones were called
 
     def observe(self, state: SparseState, changed: set[Part]) -> None:
-        """Judge the state after a step, as far as that is cheap."""
+        """Check the state after a step. Thinned properties wait, unless the run ends or a loop is
+        suspected.
+        """
         judgement = self.judgement
         if self.exact:
             judgement.watch(self.exact, state, changed)
@@ -48,6 +50,6 @@ class Invariants:
             self.unseen = set()
 
     def sampled(self) -> list[WatchedProperty]:
-        """Return the thinned properties that no `LoopWatch` follows."""
+        """Return the thinned properties, except those that a `LoopWatch` tracks at every step."""
         followed = [watch.prop for watch in self.loop_watches if watch.has_seen_all]
         return [prop for prop in self.thinned if prop not in followed]

@@ -128,7 +128,7 @@ class ReadFields(dict[type, Getter | None]):
         return getter
 
     def mutable_fingerprint(self, state: LiveState) -> tuple[Hashable, bool] | None:
-        """Return a fingerprint of the read fields, or None if no such field can change in place."""
+        """Return a fingerprint of the fields that properties read, or None if all are immutable."""
         if (getter := self[state.kind]) is None:
             return self.fingerprint(state)
         values = getter(state.restore())
@@ -154,7 +154,7 @@ class Borrower:
         # By node, the state that was last lent, and its fingerprint if a call could change it.
         self.known: dict[str, tuple[LiveState, Hashable]] = {}
         self.exposed: list[tuple[LiveState, Hashable]] = []  # the nodes that this call could change
-        self.copies: dict[str, Any] = {}  # for a whole call, so that `a is net.nodes["a"]`
+        self.copies: dict[str, Any] = {}  # reused within a call, so `a is net.nodes["a"]` holds
 
     def __enter__(self) -> None:
         if self.objects is not None:

@@ -83,9 +83,9 @@ class LoopWatch:
             try:
                 return self.store({"name": name, "node": node}) is True
             except Exception:
-                # Fall back on calling the property, which will report any error. That also covers
-                # hops that depend on a clock, and so can change without a step: reading a clock
-                # raises here.
+                # Fall back on calling the property, which will report any error. Reading a clock
+                # also raises here. That is useful, since hops that depend on a clock can change
+                # without a step.
                 return False
 
     def any_goes_astray(self) -> bool:

@@ -25,8 +25,9 @@ from typing import ClassVar, NamedTuple
 
 KINDS = ("client-move", "migrate", "link-down")  # a "link-down" is always followed by a merge
 PUBLISHERS = ("p1", "p2")
-# The cap on the average tries per message that a run waits for. 400 suffices at 95% loss, whereas
-# waiting out 99.99% loss would take days. A run that gives up is marked `restless`.
+# When a run waits for quiescence, it allows for at most this many tries per message on average. 400
+# suffices at 95% loss, whereas 99.99% loss would take days. A run that stops waiting is marked
+# `restless`.
 MAX_TRIES = 400
 COIN_BYTES = 6  # the bytes of hash that decide one loss; a float holds 48 bits exactly
 ScriptStep = tuple[str, str, str]  # an action, the node that takes it, and a broker or an event
@@ -43,7 +44,9 @@ class Workload:
 
     brokers: range
     subscribers: range
-    moves: range  # without publications; detach and attach count as one, as do link-down and merge
+    # The number of moves, not counting publications. A detach and its attach are one move, as are a
+    # link-down and its merge.
+    moves: range
     events: range
     kinds: tuple[str, ...]
 
@@ -67,7 +70,9 @@ class DeliveryCounts(NamedTuple):
 
     wanted: int
     delivered: int
-    owed: int  # the events that met a route to the subscriber, as the papers count; 0 for a model
+    # The events for which a route to the subscriber existed, as the papers count. It is 0 for a
+    # user's model.
+    owed: int
     owed_delivered: int
     duplicates: int
     sent: int  # transmissions, with repeats and acknowledgements
@@ -167,9 +172,9 @@ class Script(ABC):
     def shared_patience(self, position: int, has_timers: bool) -> float:
         """Return how many protocol steps to wait for quiescence, in a run of a `ModelWorkload`.
 
-        The limit leaves time for each subscription to reach each broker. It grows with `position`,
-        since a protocol may have a backlog from every earlier step of the script. It does not grow
-        once a wait has timed out, or such a run would take quadratic time.
+        The limit lets each subscription reach each broker. It grows with the `position` in the
+        script, since earlier steps may have left a backlog. After a wait has timed out, the backlog
+        is ignored, to avoid quadratic run time.
         """
         brokers, subscribers = len(self.first_parents), len(self.first_brokers)
         backlog = 0 if self.is_restless else max(position, 0)

@@ -116,8 +116,8 @@ class ValueCodec:
         # The adapter reads the built-in content, such as the items of a subclass of `list`.
         layout = class_layout(kind)
         adapter = layout.adapter
-        # Read the content only of a class that `is_plain_data`. Reading any other may fail, and
-        # `ValueThawer` would refuse it anyway.
+        # Read the content only if the class is plain data. For other classes, reading may fail, and
+        # `ValueThawer` would refuse them anyway.
         parts = adapter.read(value) if adapter.read and is_plain_data(layout) else ()
         content = [*map(self.term, parts)]
         # Sort a set, since its iteration order differs between processes.
@@ -127,7 +127,8 @@ class ValueCodec:
         names, terms = [], []
         for name, part in sorted(stored.items()):
             names.append(f".{name}" if f".{name}" in layout.slots else name)
-            # A node is copied even if its class has no `__eq__`: its address is not state.
+            # Copy a node even if its class has no `__eq__`, since a node's address is not part of
+            # the state.
             is_node = name == "node" and isinstance(value, NodeState) and is_symbol(part)
             terms.append(self.record(part) if is_node else self.term(part))
         class_name = self.symbols.name(layout.kind)

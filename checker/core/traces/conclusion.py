@@ -75,7 +75,8 @@ def displayed_violation(trace: Trace) -> Violation | None:
                 if message := message_in_cycle(trace, prop):
                     text += f": {message}"
                 if trace.has_plain_clock:
-                    # Drop the values: they only list the cycle's first steps, alike in every round.
+                    # Drop the violation's values. They only list the cycle's first steps, which are
+                    # alike in every round.
                     values = ()
             else:
                 text += f", and {failure}"
@@ -104,7 +105,10 @@ def message_in_cycle(trace: Trace, prop: Property) -> str:
 
 
 def unsettled_lines(trace: Trace) -> list[str]:
-    """Return lines on the false `eventually_always` properties or waiting tasks at a run's end."""
+    """Return lines on what is unfinished at the end of a run.
+
+    They list either the `eventually_always` properties that are still false, or the waiting tasks.
+    """
     if trace.time is None or not trace.has_plain_clock:  # only asyncio programs have tasks
         return trace.system.presenter.waiting_lines(trace)
     space = ReferenceSpace(trace.model)

@@ -1,12 +1,12 @@
 """Find when each timer and message of an execution starts and ends, to give steps real times.
 
-In a timed model, each *item* (a timer, message or link request) has two counters: the ticks until
-it may happen (`earliest`), and until it must (`latest`). An item is hard to follow from state to
-state: two messages can be equal, and a restarted timer can look like the old one.
+An *item* is a timer, a message or a link request. It has two counters: the ticks until it may
+happen (`earliest`), and until it must (`latest`). An *event* is any step other than a clock tick.
 
-So each item's `latest` is replaced by a unique number, its *tag*, and each step other than a tick
-(an *event*) is run again. Such steps only copy counters and test them for zero. Tags therefore stay
-with their items, whatever the step or fault, and an untagged item is new.
+Items are hard to follow from state to state, since two messages can be equal, and a restarted timer
+can look like the old one. So each item's `latest` is replaced by a unique number, its *tag*, and
+the events are run again. An event only copies counters and tests them for zero. So a tag stays with
+its item, and an item without a tag is new.
 """
 
 from __future__ import annotations
@@ -177,7 +177,10 @@ class Countdowns:
         self.add_state(after)
 
     def refire(self, executed: ExecutedStep) -> tuple[list[int], State]:
-        """Run the step in the tagged state; return the used items' tags and the new state."""
+        """Run the step again, in the tagged state.
+
+        Return the tags of the items that it consumes, and the new state.
+        """
         step = executed.step
         state: list[Any] = [*self.states[-1]]
         used: list[int] = []
@@ -268,7 +271,7 @@ class Countdowns:
         return tuple(recounted(v, recount) if slot in self.slots else v for slot, v in values)
 
     def stops_time(self, tag: int, event: int) -> bool:
-        """Return whether the item, if it is overdue, keeps time from passing after this event."""
+        """Return whether the item would block the clock after this event, if it were overdue."""
         slot = self.places[event][tag]
         state: list[Any] = [*self.states[event]]
         if self.layout.names[slot] in self.layout.channels and not self.layout.policy.is_fifo:
@@ -278,11 +281,13 @@ class Countdowns:
         state[slot] = recounted(state[slot], lambda _, __, t: (0, 0) if t == tag else (1, t))
         try:
             return failed_constraint(self.tick, state) is not None
-        except Exception:  # a step does something that no search has seen, so it is enabled
+        except Exception:  # only an enabled step can raise, in a case that no search has seen
             return True
 
     def urgent_spans(self, tag: int) -> Iterator[tuple[int, int]]:
-        """Yield each maximal span (first, end) of events in which the item `stops_time`."""
+        """Yield each longest span (first, end) of events in which time cannot pass the item's
+        deadline.
+        """
         countdown = self.by_tag[tag]
         first = None
         for event in range(countdown.start, countdown.end + 1):

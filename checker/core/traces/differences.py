@@ -34,7 +34,8 @@ def solve_differences(
 
     The period is a positive multiple of `unit`.
     """
-    # In this order, one pass follows a whole chain of constraints in either direction.
+    # Sort the constraints so that one pass of Bellman-Ford follows a whole chain of them, forward
+    # or backward.
     forward = sorted((c for c in constraints if c.earlier <= c.later), key=lambda c: c.earlier)
     backward = sorted((c for c in constraints if c.earlier > c.later), key=lambda c: -c.earlier)
     period = unit

@@ -107,7 +107,9 @@ class LinkSlots:
         return numbers[-1] if numbers else None
 
     def unknown_ends(self, state: Sequence[Any]) -> list[tuple[str, str, int]]:
-        """Return (node, peer, provisional number) for each connection not yet known to its node."""
+        """Return (node, peer, provisional number) for each connection that the node has yet to
+        learn of.
+        """
         return [
             (v, u, payload(opening).number)
             for slot, (u, v) in self.openings.items()
@@ -157,7 +159,7 @@ class LinkSlots:
         match dict(step.arguments):
             case {"from": u, "to": v, "connection": number}:
                 return u, v, int(number)
-            # Any other step uses a live connection, whose number is None without tcp.
+            # A step that names no connection uses a live one. Without tcp, the number is None.
             case {"from": u, "to": v, **rest}:
                 return u, v, self.live_numbers(before).get((u, v, int(rest.get("lane", 0))))
         return None

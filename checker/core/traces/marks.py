@@ -23,9 +23,9 @@ LOOKAHEAD_SECONDS = 0.5
 
 
 def marked_lines(number: int, lines: Sequence[str], clues: Sequence[Clue]) -> list[str]:
-    """Return the lines of step `number`, marked with the first clue or else as the critical step.
+    """Return the lines of step `number`, with a mark and its explanation.
 
-    If `lines` only summarize hidden steps, the mark gets its own line below them.
+    The explanation is the first clue. Without clues, it says that the violation is now unavoidable.
     """
     unavoidable = "the violation is unavoidable"
     if not lines or not lines[0].startswith(f"{number:>4}  "):

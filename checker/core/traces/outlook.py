@@ -32,7 +32,7 @@ class Outlook(NamedTuple):
     violation_distance: int | None  # steps to the nearest violation, or None if there is none
     can_succeed: bool  # some execution becomes quiescent or cycles without a violation
     has_cycle: bool = False
-    is_bounded: bool = False  # some execution leaves a constraint
+    is_bounded: bool = False  # a constraint on the search cuts off some execution
 
 
 class OutlookSearch(Generic[S]):
@@ -44,7 +44,11 @@ class OutlookSearch(Generic[S]):
         self.max_states = max_states
 
     def is_end_state(self, node: S) -> bool:
-        """Return whether the state is quiescent or, for a liveness property, terminal."""
+        """Return whether an execution may end in this state.
+
+        For a liveness property, no fair step may be enabled. For others, the protocol must have
+        nothing left to do.
+        """
         is_final = self.property.kind in LIVENESS_KINDS
         return self.graph.is_terminal(node) if is_final else self.graph.is_quiescent(node)
 

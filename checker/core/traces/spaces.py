@@ -57,7 +57,9 @@ class StateSpace(ABC, Generic[S]):
         """Return the steps that can be taken, including those whose handler raises."""
 
     def pruned(self, node: S) -> Sequence[int]:
-        """Return the steps that a constraint prunes. They cannot be taken, but count as enabled."""
+        """Return the steps that a constraint on the search forbids here. They still count as
+        enabled.
+        """
         steps = []
         for index in self.constrained:
             try:
@@ -114,7 +116,9 @@ class StateSpace(ABC, Generic[S]):
         return False
 
     def is_terminal(self, node: S) -> bool:
-        """Return whether no fair step is enabled, so that an execution may end here."""
+        """Return whether an execution may end here, because fairness requires none of the enabled
+        steps.
+        """
         if self.has_move_budget:
             return self.is_quiescent(node) and self.is_budget_spent(node)
         return not any(self.model.steps[step].kind.is_fair for step in self.pending(node))

@@ -67,7 +67,8 @@ def sent_by(step: TraceStep, name: str) -> list[tuple[str, Any]]:
     sent = [(v, message) for (u, v, _), _, added in changes if u == name for message in added]
     unsent = unsent_messages(step.model, step.events)
     sent += ((each.receiver, each.message) for each in unsent if each.sender == name)
-    # A note to a monitor or a synchronous message is never queued. It shows as a later event.
+    # Synchronous messages and notes to monitors are never queued. Find them among the step's later
+    # events.
     for to, event, arguments in step.events[1:]:
         if event == "noted" or (event == "receive" and arguments[0] == name):
             sent.append((to, arguments[-1]))

@@ -1,18 +1,18 @@
 """Find real times for the steps of a timed execution, or the durations that make it impossible.
 
-A search may round durations to a coarse clock tick, so its ticks do not give true times. The ticks
-are dropped, and each remaining step, an *event*, gets a time. The times must respect the exact
-durations of all *items* (timers and messages, each identified by a *tag*):
+A search may round durations to a coarse clock tick, so its ticks do not give true times. Here the
+ticks are dropped, and each other step (an *event*) gets a time. The times must respect the exact
+delays of all timers and messages (*items*):
 
 * Events keep their order.
-* A timer fires, and a message is delivered or lost, only after its minimum delay.
+* An item happens only after its minimum delay.
 * An item happens within its maximum delay, unless it is held back, as by a partition. If it is
   overdue on release, it happens at once.
 * If the execution ends in a cycle, its times repeat with a positive period.
 
-Each rule bounds the difference of two times. Each released item needs a *choice*: was it overdue?
-The ticks suggest an answer, which is right if they are exact. The other answer is tried only if the
-first is part of a contradiction.
+Each rule bounds the difference of two times. But the solver must guess whether a released item was
+overdue. It first makes the *choice* that the ticks suggest, and reverses it only if that leads to a
+contradiction.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Timing:
 
 
 class Deadline(NamedTuple):
-    """A span of events, `first` to `last`, in which time may not pass an item's maximum delay."""
+    """The span of events, `first` to `last`, during which an item's maximum delay applies."""
 
     tag: int
     first: int
@@ -108,7 +108,8 @@ class Problem:
         self.count = len(events)
         for event in events:
             self.countdowns.follow(event)
-        # The tags of the items that outlive every round of the cycle.
+        # The tags (IDs) of the timers and messages that stay pending through every round of the
+        # cycle.
         self.lasting: set[int] = set()
         self.last_round = self.count  # the event after which the last unrolled round begins
         if loop_start is not None:
@@ -116,7 +117,9 @@ class Problem:
         self.spans: dict[int, list[tuple[int, int]]] = {}  # by tag, the spans of `deadlines`
 
     def unroll(self, cycle: Sequence[ExecutedStep | None]) -> None:
-        """Repeat the cycle until a round ends with items of the same ages as it began."""
+        """Repeat the cycle until the items' ages are the same at the start and the end of a
+        round.
+        """
         countdowns = self.countdowns
 
         def ages(event: int) -> list[tuple[int, int]]:
@@ -130,8 +133,8 @@ class Problem:
                 t for t in countdowns.places[event] if countdowns.by_tag[t].start <= self.prefix
             }
 
-        # Few rounds are needed. Items of one kind end in the order in which they start, so once a
-        # round ends no item from before the cycle, no later round will.
+        # Few rounds are needed, since items of one kind end in the order in which they start. Each
+        # round ends an item from before the cycle, until only those remain that never end.
         for _ in range(len(countdowns.places[-1]) + 2):
             self.last_round = len(countdowns.states) - 1
             for event in cycle:
@@ -177,8 +180,10 @@ class Problem:
         return deadline.first > self.countdowns.by_tag[deadline.tag].start
 
     def constraints(self, revised: frozenset[Deadline]) -> Iterator[Constraint]:
-        """Yield all constraints. For the deadlines in `revised`, reverse the choice that ticks
-        suggest.
+        """Yield all constraints on the times of the events.
+
+        The ticks suggest whether a released item was overdue. For the deadlines in `revised`, the
+        opposite is assumed.
         """
         by_tag = self.countdowns.by_tag
         for event in range(1, len(self.countdowns.states)):
@@ -198,9 +203,9 @@ class Problem:
                 yield self.at_least(last, max(first, self.last_round), 0, tag)
 
     def lateness(self, unit: int) -> Iterator[Constraint]:
-        """Yield the constraint that the run lasts over `outlasts` after its last move or fault.
+        """Yield the constraint that more than `outlasts` passes after the last move or fault.
 
-        All durations are multiples of `unit`, so the required gap is the next such multiple.
+        All durations are multiples of `unit`, so the gap is raised to the next multiple.
         """
         if self.outlasts is not None:
             events = enumerate((each.step for each in self.steps if not is_tick(each.step)), 1)
@@ -260,8 +265,8 @@ class Problem:
     def final_time(self, events: Sequence[int]) -> int:
         """Return the end time of a trace whose last steps are ticks.
 
-        It is the time that the ticks suggest, with two caps: the latest deadline of all pending
-        items, and the deadline of any item that time may not pass.
+        It is the time that the ticks suggest. But it stops when all pending items are due, or when
+        one item is due that blocks the clock.
         """
         countdowns = self.countdowns
         due = {

@@ -143,7 +143,8 @@ def track_messages(
                 message.ended_at = now
             for payload in added:
                 sent.append(sent_message(key, payload, now, executed.names_after))
-                # A copy of the consumed message is a duplicate, unless the sender resent it.
+                # If the step queues the consumed message again, the link has duplicated it. The
+                # exception is a resend by its sender.
                 may_repeat = u != v and not is_reported(executed)
                 if consumed and may_repeat and consumed.matches(key, payload):
                     sent[-1].sent_at = consumed.sent_at
@@ -171,7 +172,8 @@ def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[Track
     for slot, channel in slots.returns.items():
         for payload in multiset_difference(after[slot], before[slot]):
             for message in copies_of(payload, channel, messages):
-                # Match a dropped message, or one that `unsent_message` prematurely marked returned.
+                # The message was dropped in this step, or `unsent_message` marked it as returned
+                # too early.
                 if message.ended_at == now and (message.fate == DROPPED or message.returned_at):
                     message.fate = RETURNED
                     message.returned_at = None

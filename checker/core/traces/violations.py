@@ -50,9 +50,9 @@ def finite_violations(
 ) -> list[Violation] | str:
     """Return the violations that a finite execution shows, or why it cannot show any.
 
-    QUIESCENT, RUN and RECURRENT properties apply only if the last state is quiescent. Liveness
-    properties apply only if the execution may end there. The "violation" of a REACHABILITY property
-    is its witness.
+    QUIESCENT, RUN and RECURRENT properties apply only if the protocol has nothing left to do.
+    Liveness properties apply only if the execution may end in its last state. For a REACHABILITY
+    property, reaching the goal counts as the "violation".
     """
     last = states[-1]
     kind = prop.kind
@@ -75,7 +75,7 @@ def finite_violations(
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
         return [Violation("the run ends here", describes_failure=True)] if unmet else []
     violations = space.failing(prop, last)
-    # A STABILIZATION "violation" only reports a value that must stop changing. It counts only if
+    # A STABILIZATION property watches a value that must stop changing. So it is violated only if
     # the last step changes that value.
     if kind is PropertyKind.STABILIZATION and (
         len(states) < 2 or space.failing(prop, states[-2]) == violations

@@ -108,7 +108,8 @@ def display_violation(violation: Violation) -> Violation:
     values = tuple(
         ("overdue" if name == LATENESS else name, text) for name, text in violation.values
     )
-    if violation.conjunct in _DISPLAY_TEXTS:  # built-in only: a user's node may be called "turn"
+    # Rename "turn" only in built-in violations, since a user's node may have that name.
+    if violation.conjunct in _DISPLAY_TEXTS:
         # The value "turn" of a built-in violation lists the steps of a cycle.
         values = tuple(
             ("cycle", shorten_cycle(merge_ticks(text))) if name == "turn" else (name, text)

@@ -136,8 +136,8 @@ class LineWatch:
                     continue
                 visits[address(part)] += 1
                 is_foreign = self.origin(part) is not Origin.USER and not is_container(part)
-                # Skip a library's object inside another one, since such objects all refer to each
-                # other.
+                # Do not follow references from one library object to another, since they all refer
+                # to each other.
                 if not (is_foreign and is_in_library) and (inner := self.parts(part)) is not None:
                     queue.append((path + label, part, inner, is_foreign or is_in_library))
         return picture

@@ -1,11 +1,11 @@
 """Describe how a step changed the attributes of a node, for the lines of a trace.
 
-The node's states before and after the step are separate copies of a Python object graph. They do
-not record which object became which, so both graphs are walked together. An object's *home* is the
-attribute path at which the walk first meets it. Objects with the same home count as the same.
+The node's old and new states are separate copies, which do not record which object became which. So
+both are walked together. An object's *home* is the attribute path at which the walk first meets it.
+Objects with the same home count as the same.
 
-A *shared* object is reachable by several paths. Any of them would give a true description as its
-home, since changes to the other references are reported too. To pick the most natural one, shared
+A *shared* object has several paths, such as `peers['a']` and `leader`. Any of them would be a
+correct home, since changes to the others are reported too. To pick the most natural path, shared
 objects are visited last. A dict entry is preferred, since a dict tends to own its values. Next
 comes an attribute, and then a list item, whose position may shift.
 """
@@ -25,7 +25,8 @@ from .readable import ReadablePrinter, printer_of, running_timers
 from .shortening import abridged, format_change
 
 ABSENT = object()
-RANKS = {MAPPING: 1, OBJECT: 2}  # by kind of holder; a shared object's home has the lowest rank
+# A shared object's home is in the holder with the lowest rank: a dict before an object.
+RANKS = {MAPPING: 1, OBJECT: 2}
 LAST_RANK = 3
 MAX_ADDED = 400  # the most characters shown of a value that a step adds or removes
 Position = tuple[int, ...]  # the index of each part along a path, by which the output is sorted
@@ -169,6 +170,7 @@ class ObjectDiff:
             a, b = was.get(label, ABSENT), now.get(label, ABSENT)
             is_shared = self.before.is_shared(a) or self.after.is_shared(b)
             rank = RANKS.get(style, LAST_RANK) if is_shared else 0
-            # The two flags give different positions to parts found in the old and the new state.
+            # The two flags keep a part of only the old state apart from a part of only the new
+            # state.
             place = (*position, index, old is ABSENT, new is ABSENT)
             heappush(self.queue, (rank, len(place) // 3, place, path + label, is_covered, a, b))

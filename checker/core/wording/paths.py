@@ -33,8 +33,8 @@ def prefixes(path: str) -> list[str]:
 
 def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
     """Yield the differences between two states of a class node, each given as text by path."""
-    # The caller knows that the states differ, so equal texts mean that the difference is not
-    # printed.
+    # The caller knows that the states differ. If no text differs, the change is in a value that is
+    # never printed.
     if old == new:
         yield "changes only in the order, sharing or types of its values"
     for path, text in new.items():
@@ -47,9 +47,8 @@ def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
 def missing_parts(paths: Mapping[str, str], other: Mapping[str, str]) -> Iterator[str]:
     """Yield "path = text" for each path of `paths` that `other` lacks.
 
-    A missing object with more than `MAX_PARTS` values gets a single line. To find such objects, the
-    paths are grouped by their shortest prefix that is not a container in `other`. An empty
-    container does not count as missing if it has items in `other`.
+    A missing object with more than `MAX_PARTS` values gets a single line. An empty container, such
+    as `log = []`, is not missing if `other` has `log[0]`.
     """
     containers = {prefix for path in other for prefix in prefixes(path)[:-1]}
     containers |= {path for path, text in other.items() if EMPTY.fullmatch(text)}

@@ -3,9 +3,9 @@
 These texts must never be stored or compared. Traces and JSON use the fixed formats of
 `nodes/objects/text.py` and `model/support/text.py` instead.
 
-A mutable object is passed in as a *form*: a frozen copy made of nested tuples. In a form, a *term*
-encodes one value, and a *record* one object. An object with several references is printed in full
-only at one attribute path, its *home*.
+A mutable object arrives as a frozen copy made of nested tuples, called a *form*. Within it, a
+`Term` encodes a value and a `Record` an object. If several attributes refer to one object, it is
+printed in full at only one of them, its *home*.
 """
 
 from __future__ import annotations

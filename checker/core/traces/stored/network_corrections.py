@@ -31,7 +31,7 @@ MAX_ORDERS = 1_000
 
 
 def slots_beyond(model: Model, lanes: int) -> frozenset[int]:
-    """Return the state positions that a build of the model with only `lanes` lanes lacks."""
+    """Return the positions in a state that would not exist if the model had only `lanes` lanes."""
     slots = LinkSlots.of(model)
     bookkeeping = [slots.ends, slots.openings] if lanes == 1 else []
     return frozenset().union(*slots.lanes[lanes:], *bookkeeping)
@@ -59,7 +59,10 @@ def single_lane_states(model: Model, state: State) -> Iterator[State]:
 
 
 def with_timeouts(model: Model, state: State) -> State:
-    """Return `state` as older releases had it, where a partition timed out both connection ends."""
+    """Return `state` with "timeout" in place of "silence" as the cause of ended connections.
+
+    In older releases, a partition made both ends of a connection time out.
+    """
 
     def former(ended: Any) -> Any:
         return (
@@ -79,8 +82,8 @@ def had_label(step: Step, recorded: RecordedStep) -> bool:
     """
     if step.former_key is not None and step.former_key[0] == recorded.kind:
         step = replace(step, action=recorded.kind, arguments=step.former_key[1])
-    # The suffix and the "move" argument, which now tell moves apart, may be absent from an old
-    # label.
+    # An old label may lack `MOVE_SUFFIX` and the "move" argument, which were added to tell moves
+    # apart.
     if step.action.removesuffix(MOVE_SUFFIX) != recorded.kind:
         return False
     # Sorting the characters of a text makes the order of a set's items irrelevant.

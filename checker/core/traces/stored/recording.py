@@ -89,7 +89,10 @@ class Recording(ABC):
         return None
 
     def general_correction(self) -> tuple[Recording, str] | None:
-        """Return a copy that skips irreproducible old digests, with a warning; or None."""
+        """Return a more lenient copy of the recording and a warning, or None.
+
+        The copy skips the old digests that this release cannot reproduce.
+        """
         return None
 
     def correction(self, step: TraceStep) -> str | None:

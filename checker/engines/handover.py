@@ -33,17 +33,18 @@ MIN_STATES_TIMES_QUEUE = 400_000_000
 # In the hand-over rule, a state counts this many times if the search records its edges or applies
 # symmetry, since both are slow in Python.
 SLOW_STATE_WEIGHT = 8
-# The compiled engine's extra cost for each new value or step evaluation. Its unit is the time that
-# this engine saves on one state.
+# Each new value or step evaluation costs the compiled engine extra time. That engine needs this
+# many states to win the time back.
 STATES_PER_TABLE_ENTRY = 5
-STATES_PER_LEVEL = 200  # the fixed cost of one compiled BFS level, in the same unit
-# Caps the sum of these costs, so that a large search hands over before it takes too much memory in
-# Python.
+# The compiled engine needs this many states in a BFS level to repay the level's fixed cost.
+STATES_PER_LEVEL = 200
+# The most states that the compiled engine's estimated overhead may count for. Without this cap, a
+# large search could stay in Python and take too much memory.
 MAX_DISCOUNTED_STATES = 1_000_000
 DECISION_INTERVAL = 1_000  # the number of states between two decisions
 MIN_COMPILED_LEVELS = 100  # the compiled engine runs this many further levels before handing back
-# If more than LONG_QUEUE_RATIO of all states are unexpanded, the model is probably much larger.
-# `hand_over_by` tests that at EARLY_DECISION_RATIO of its state limit.
+# `hand_over_by` decides early, at EARLY_DECISION_RATIO of its state limit. It hands over then if at
+# least LONG_QUEUE_RATIO of the states are unexpanded, since the model is probably much larger.
 LONG_QUEUE_RATIO = 0.45
 EARLY_DECISION_RATIO = 0.3
 MAX_ATTEMPT_MEMORY = 0.25  # the fraction of `max_memory` for states in Python, which cannot spill

@@ -1,9 +1,9 @@
 """A variant of the compiled search in which states that behave alike count as one.
 
-States may differ only in ways that do not matter, such as the size of their sequence numbers. A
-`NormalForm` (`checker/engines/normal_form.py`) maps them all to one state. It flags each value of a
-state with *marks*, such as "holds the number 3". The marks decide which of its *rules* rewrite the
-values. It may also merge states that differ by a *renaming* of nodes.
+States may differ only in ways that do not matter, such as node names or the size of sequence
+numbers. A `NormalForm` (`checker/engines/normal_form.py`) maps them all to one state. It flags each
+value of a state with *marks*, such as "holds the number 3". The marks decide which rules rewrite
+the values.
 
 This module caches marks and rewrites in arrays, so that native code can normalise whole batches of
 states.
@@ -155,12 +155,12 @@ class NormalSearch(CompiledSearch):
         super().__init__(replace(model, initial_states=initial_states), **keywords)
         self.normal = NormalTables(self.tables, form, self.threads)
         self.has_rules = bool(form.rules) or form.renamings > 1
-        # Turn off `cycle_candidates`, which skips edges that no step can undo. It would miss a
-        # cycle on which a step raises a number and a rule lowers it.
+        # The cycle check usually skips edges that no step can undo. Turn that off: a step may raise
+        # a number that a rewrite rule lowers again, which forms a cycle.
         self.has_edge_reactions = False
 
     def row_type(self) -> DTypeLike:
-        return np.uint32  # rewriting a built batch may create ids beyond 16 bits
+        return np.uint32  # rewriting states may create value ids beyond 16 bits
 
     def _distinct_initial_states(self) -> Chunk:
         states = super()._distinct_initial_states()

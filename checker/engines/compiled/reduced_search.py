@@ -4,13 +4,11 @@ Reduction doubles the cost of expanding a state, so a sample first tests whether
 almost nothing if many messages go to a few nodes, since their order then matters. That happens when
 every node may move.
 
-A step could be skipped forever around a cycle. So every cycle must contain a *fully expanded*
-state, in which no step was skipped (the *cycle proviso*). The search looks for strongly connected
-components (SCCs) among the states with skipped steps. It fully expands one state in each, and
-repeats until none remains.
+A step could be skipped forever around a cycle. To prevent that, every cycle must contain a *fully
+expanded* state, in which no step was skipped. The search expands states again until this is so.
 
-The reduction preserves shortest paths only to states without enabled steps. So a small unreduced
-search finally shortens the counterexamples to invariants.
+Reduction may lengthen the path to a state that still has enabled steps. So a small search without
+reduction finally shortens the counterexamples to invariants.
 """
 
 from __future__ import annotations
@@ -30,7 +28,8 @@ from .search import CompiledSearch
 from .storage.store import StoreError
 
 SAMPLE_STATES = 5_000  # the size of the sample, which is rounded up to a whole BFS level
-# Reduce only if less than this fraction of the last sampled level was fully expanded.
+# Reduction is used only if the fraction of fully expanded states in the sample's last level is
+# below this.
 MAX_FULLY_EXPANDED_RATIO = 0.93
 MAX_SHORTENING_STATES = 100_000
 
@@ -114,8 +113,8 @@ def shorten(
             if is_exhausted:
                 break
     shortest = {sought[prop]: search.counterexample(prop) for prop in search.violations}
-    # If the search found no violation, it has ruled out shorter paths only as deep as its complete
-    # levels.
+    # This search has ruled out violations only in the levels that it completed. A longer
+    # counterexample may still not be the shortest.
     unproved = {
         name
         for name in sought.values()

@@ -1,15 +1,14 @@
 """A variant of the compiled search that renumbers counters, so that the states are finitely many.
 
-A `Renumbering` (`checker/engines/normal_form.py`) maps the numbers in a state to a *normal form*,
-which may forget how far apart two numbers are. A step that brings them closer then has several
-successors: they may or may not still be far apart.
+A `Renumbering` (`checker/engines/normal_form.py`) rewrites a state to a *normal form*, which may
+record only that two numbers are far apart. After a step brings them closer, they may or may not
+still be far apart. So one step can have several successors.
 
-Native code finds one successor, a *candidate*, for each enabled step. Most candidates have the same
-numbers as their parent, and so are already normal. Any other is replaced by all its normal forms.
+Native code finds one successor, a *candidate*, for each enabled step. If its numbers changed, this
+module replaces it by all its normal forms.
 
-A step thus no longer determines its successor, so each state also records the *mapping* of old to
-new numbers that produced it. A counterexample needs no mappings, because it is replayed with the
-exact numbers.
+Each state records the *mapping* of old to new numbers that produced it, since the step alone does
+not identify the state. Counterexamples are replayed with exact numbers, and need no mappings.
 """
 
 from __future__ import annotations
@@ -80,7 +79,7 @@ class RenumberingSearch(NormalSearch):
             self.renumber_candidates(batch)
 
     def successors(self, batch: Chunk, origin: Integers, indices: Integers) -> Chunk:
-        """Build the successors `indices`, and apply the form's rules but not its renumbering."""
+        """Return the successors at `indices`, rewritten by the form's rules but not renumbered."""
         states = materialise_candidates(self, batch, origin, indices)
         if self.has_rules:
             self.normal.normalise(states.rows)
@@ -146,7 +145,9 @@ class RenumberingSearch(NormalSearch):
     def repeat_candidates(
         self, rows: int, origin: Integers, indices: Integers, copies: Integers
     ) -> Integers:
-        """Make `copies[i]` copies of each successor `indices[i]`; return where each run starts."""
+        """Repeat each successor `indices[i]` `copies[i]` times; return the first copies'
+        indices.
+        """
         old = self.candidates
         ranges = self.split(rows)
         size = np.bincount(origin, copies, rows).astype(np.int64)

@@ -85,8 +85,8 @@ class StateGraph:
         # Per state: its BFS parent and incoming step (0 for initial states).
         self.parent = SpillableLog(np.uint32, folder)
         self.arrival = SpillableLog(np.uint16, folder)
-        # Per expanded state: its number of recorded edges, their targets, and whether partial-order
-        # reduction skipped none of its steps.
+        # Three logs have data for each expanded state. `degree` counts its recorded edges, and
+        # `edges` has their targets. `full` says whether partial-order reduction kept all its steps.
         self.degree = SpillableLog(np.uint16, folder)
         self.edges = SpillableLog(np.uint32, folder, EDGE_BLOCK_SIZE)
         self.full = SpillableLog(np.uint8, folder)
@@ -102,8 +102,8 @@ class StateGraph:
         # ids are unavailable after resuming, because a checkpoint does not save the memo tables.
         self.edge_reactions = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)
         self.has_edge_reactions = True
-        # (sizes of the memo tables, mask of the step effects that may lie on a cycle). The mask is
-        # valid until the tables grow.
+        # Caches a mask of the step effects that may lie on a cycle. The memo tables' sizes are kept
+        # with it, because the mask is stale once they grow.
         self.reversible_cache: tuple[tuple[int, int], Mask] | None = None
         # The edges (sources, targets) of the states that partial-order reduction had to expand
         # again with all steps, because they lay on a cycle.
@@ -188,7 +188,7 @@ class StateGraph:
 
     def depth(self, i: int) -> int:
         """Return the depth of state i in the BFS tree."""
-        if self.reexpanded:  # then a level's parents may be at any depth
+        if self.reexpanded:  # re-expansion can put a state at any depth, whatever its level
             _, steps = self.path(i)
             return len(steps)
         return bisect_right(self.levels, i) - 1

@@ -44,8 +44,8 @@ def no_cycles() -> Cycles:
 
 def check_termination(search: BatchExpander) -> Cycles:
     """Check termination: look for a fair cycle of protocol (not environment) steps."""
-    # Only an edge whose effects can be undone can lie on a cycle. If those edges are not known,
-    # trim the whole graph to a superset of the states on cycles.
+    # An edge can lie on a cycle only if its effects can be undone, so search just those edges. If
+    # they are unknown, trim the whole graph instead, which may leave extra states.
     alive = np.ones(len(search.degree), np.uint8)
     candidates = cycle_candidates.candidate_edges(search) if search.reduction is None else None
     if candidates is None:
@@ -104,11 +104,11 @@ def classify_cycles(
 
 
 def protocol_graph(search: BatchExpander, states: Chunk, is_spent: Mask) -> tuple[I32, EdgeArrays]:
-    """Return each edge's source, and the graph among `states`, numbered by their index there.
+    """Return an array of edge sources, and the graph whose nodes are the indices into `states`.
 
-    Every enabled step has an edge, because fairness depends on what is enabled. Its target is -1
-    unless it is a protocol step to one of `states`, and both ends agree on `is_spent` (whether the
-    environment has no moves left).
+    Every enabled step has an edge, because fairness depends on what is enabled. Only protocol steps
+    that stay within `states` keep their target. The others get -1. So does a step that changes
+    `is_spent`, which says that the environment has no moves left.
     """
     is_protocol = np.array([step.kind is StepKind.PROTOCOL for step in search.model.steps])
     keys = sort_keys(states.fingerprints)

@@ -27,8 +27,8 @@ from .properties import LIVENESS, ExploredGraph, check_liveness
 
 GraphOf: TypeAlias = Callable[[int], ExploredGraph]  # maps n to the graph of the first n states
 FIRST_LOOK_STATES = 64
-# After LONG_SEARCH_STATES expanded states, a look is due regardless of CPU time if it covers at
-# most 1/LAG of them.
+# A search that has expanded this many states takes looks regardless of CPU time. Such a look covers
+# at most 1/LAG of the expanded states.
 LONG_SEARCH_STATES = 10_000
 LAG = 32
 QUIET_CPU_SECONDS = 0.5  # no look is scheduled by CPU time before a check has run this long

@@ -244,10 +244,10 @@ class ListGraph(ExploredGraph):
         return FairRegion([sorted(scc) for scc in fair], labelled, self.pending)
 
     def apply_fairness(self, scc: frozenset[int], edges: list[Transition]) -> list[Transition]:
-        """Return an SCC's edges without the losses of messages that it never delivers.
+        """Return the edges of an SCC that a fair cycle may use.
 
-        The result is empty if the SCC is not weakly fair, that is, if it never takes a class that
-        is enabled in all its states.
+        An edge is dropped if it loses a message that the SCC never delivers. All edges are dropped
+        if some fairness class is enabled in every state but never taken.
         """
         is_fair = self.fairness.is_fair
         is_loss = self.fairness.is_loss

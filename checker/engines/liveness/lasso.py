@@ -57,7 +57,8 @@ def shortest_lasso(
     best = Lasso(start, cycle, length=depth + len(cycle), lower_bound=depth + 1)
     # The + 1 lets the exact search also find a lasso as long as the greedy one.
     bound = min(bound, best.length + 1)
-    # For each SCC, keyed by its nearest state: the states near enough to lie on a shorter lasso.
+    # Keep only the states whose stem is short enough for a lasso below `bound`. Group them by
+    # strongly connected component (SCC), keyed by its state with the shortest stem.
     near = {
         start: scc[: bisect_left(scc, bound - 1, key=distance)]
         for scc, (depth, start) in zip(region.sccs, starts, strict=True)
@@ -73,7 +74,7 @@ def shortest_lasso(
     for depth, start in sorted((distance(state), state) for scc in near.values() for state in scc):
         if depth + 1 >= bound:
             break
-        # This is the nearest state of an SCC, so the SCC enters the search now.
+        # Add a component's states to the search when its first state is tried.
         if start in near:
             search.add({state for state in near[start] if distance(state) + 1 < bound})
         # Skip a start that is already removed, or whose cycles are known to be too long.
@@ -153,7 +154,7 @@ class CycleSearch:
         self.work = 0
         self.edges: dict[int, list[Edge]] = {}
         self.pending: dict[int, frozenset[int]] = {}
-        # By state, with one entry per edge. These lists keep the removed states.
+        # Each state's neighbours, with one entry per edge. Removed states stay in these lists.
         self.successors: dict[int, list[int]] = {}
         self.predecessors: dict[int, list[int]] = defaultdict(list)
         # By state: the number of its edges to and from the states that remain.
@@ -162,7 +163,7 @@ class CycleSearch:
         self.min_length: dict[int, float] = {}  # by state: a lower bound for its fair cycles
 
     def add(self, states: set[int]) -> None:
-        """Add those states of one SCC that are near enough to lie on a shorter lasso."""
+        """Add `states`, all from one strongly connected component, and the edges among them."""
         for state in states:
             self.edges[state] = [edge for edge in self.region.edges(state) if edge.target in states]
             self.successors[state] = [edge.target for edge in self.edges[state]]

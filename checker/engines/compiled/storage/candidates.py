@@ -1,8 +1,8 @@
 """Buffers for the successors of a batch of states, before the search knows which are new.
 
-A *row* is a state of the batch. A *candidate* is a step that is enabled in a row, with the
-fingerprint (hash) of its successor. A *range* is a run of consecutive rows that one thread expands.
-Native *kernels* fill the buffers from tables of memoized steps.
+Each successor is a *candidate*: it is stored only as its step and its fingerprint (hash). Each
+state of the batch is a *row*, and one thread expands a *range* of consecutive rows. Native
+functions (kernels) fill the buffers from cached results of the steps.
 """
 
 from __future__ import annotations
@@ -64,8 +64,8 @@ class Candidates:
         # and indices of the candidates whose successor violates the state constraint.
         self.pruned: dict[int, Integers] = {}
         self.outside: list[tuple[Integers, Integers]] = []
-        # Whether each candidate changes the state, in the order of `by_row`. It is None unless
-        # fingerprints cannot tell, because normalisation may undo a change.
+        # Whether each candidate changes the state, in the order of `by_row`. Usually this is None,
+        # since the fingerprints show it. It is needed if normalisation may undo a change.
         self.has_effect: Mask | None = None
 
     @classmethod

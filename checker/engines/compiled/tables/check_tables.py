@@ -1,17 +1,14 @@
 """Cache the results of safety predicates in tables that the native search code can read.
 
 A state has a value id for each *slot* (state variable). A *check* is a predicate with a trie of its
-results. A lookup follows the value ids of the slots that the predicate reads, and ends in 1 (fails)
-or 0 (holds). A *bundle* is one check for several predicates on the same slots.
+cached results, keyed by the ids in the slots that it reads. Three things save work:
 
-Two things save work:
+* After a step, only the invariants that read a changed slot are checked.
+* Predicates that read the same slots are looked up together, as one *bundle*.
+* A predicate on several slots often uses only part of a value, such as one field. Values that agree
+  on the used parts form a *class*, and share their cached results.
 
-* After a step, only the invariants that read a changed slot are checked. They are listed with the
-  step's memoized effect, its *reaction*.
-* Predicates on several slots often use only part of each value, a *projection*. Values with equal
-  projections form a *class*, and share their cached results.
-
-The native functions (*kernels*) in `native/kernels/predicates.pxi` make the lookups.
+The native functions (kernels) in `native/kernels/predicates.pxi` make the lookups.
 """
 
 from __future__ import annotations
@@ -165,7 +162,8 @@ class CheckTables:
         value = self.values[value_id]
         classes = self._classes[slot]
         projections = self._projections.get(slot)
-        # Values with equal projections form a class. Without projections, each is its own class.
+        # Values form a class if the parts that checks read (projections) are equal. If the slot has
+        # no projections, each value is its own class.
         key = tuple([project(value) for project in projections]) if projections else value_id
         index, first = classes.setdefault(key, (len(classes), value_id))
         if first != value_id:
@@ -195,8 +193,8 @@ class CheckTables:
             self._affected[slots] = self._checks_reading(slots)
         # A leading slot is one with which the lookup of a multi-slot check can start.
         leading_slots, several, single = self._affected[slots]
-        # Reuse the rows of an earlier reaction that changes the same slots, and writes values of
-        # the same classes to the leading ones.
+        # Steps share their rows if they change the same slots and write equivalent values to the
+        # leading slots. Values of one class are equivalent.
         written = [new_ids.get(slot, -1) for slot in leading_slots]
         key = (slots, tuple([self._aliases.get(value, value) for value in written]))
         if key not in self._trigger_ranges:
@@ -220,22 +218,21 @@ class CheckTables:
                 single.append((check, *self.table[check][:3], reads[0]))
             else:
                 several.append((check, reads))
-                # Only a pair can be looked up in either order.
+                # A lookup of two slots can start with either. A longer one starts with its first.
                 leading_slots.update(reads if len(reads) == 2 else reads[:1])
         return AffectedChecks(sorted(leading_slots), several, single)
 
     def _specialize_check(
         self, check: int, reads: tuple[Slot, ...], touched: SlotSet, new_ids: dict[Slot, int]
     ) -> tuple[int, int, int, int, int]:
-        """Start an invariant's trie lookup in advance, with the values that a step is known to
-        write.
+        """Do part of a check's trie lookup in advance, using a value that a step always writes.
 
-        Returns a row for `triggered`: the check, the trie node to continue from, the range of
-        `self.slots` left to look up, and the remaining slot of a two-slot check with one known
-        value (otherwise -1).
+        Returns a row for `triggered`: the check, the trie node to continue from, and the range of
+        `self.slots` left to look up. If one of two slots was looked up, the row ends with the other
+        slot. Otherwise it ends with -1.
 
-        If no value is known and the step touches only one of two slots, the untouched slot is
-        looked up first, because adjacent states often share its value.
+        If no value is known and the step changes only one of two slots, the unchanged slot comes
+        first. Adjacent states often share its value.
         """
         node, lo, hi, *_ = self.table[check]
         reversed_node = self._groups[check].reversed_node
@@ -272,8 +269,8 @@ class CheckTables:
             result = self.lookup.get(node, last)
             if result is None:
                 result = int(self._fails(predicates, row))
-                # Classes come from the multi-slot checks, so a single-slot check may tell the
-                # values of one class apart.
+                # Whether the result holds for the value's whole class. It may not for a single-slot
+                # check, since only multi-slot checks define the classes.
                 covers_class = bool(path) or slots[0] not in self._projections
                 self._store(node, last, result, covers_class)
             # A check of two slots has a second trie, which takes them in reverse order.

@@ -31,18 +31,18 @@ class ConstraintTable:
         self.batch = batch
         self.outcomes = Column(np.uint8)
         self.reported: set[int] = set()  # reactions already reported to `CutOffs` as inside
-        # Maps a slot to all slots that are read by the constraints on that slot.
+        # For each slot: find the constraints that read it, and collect all slots that they read.
         self._read_with: dict[Slot, set[Slot]] = {}
         for constraint in constraints:
             for slot in constraint.observed:
                 self._read_with.setdefault(slot, set()).update(constraint.observed)
 
     def add_reaction(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
-        """Append the outcome of a new reaction, which changes the slots `touched`.
+        """Record whether a new reaction can lead outside the constraints.
 
-        The reaction sets the slots `overwritten` to fixed values. If the affected constraints read
-        only overwritten slots, all successors have the same outcome. That outcome is UNDECIDED
-        until the first successor is seen.
+        The reaction changes the slots `touched`, and sets the slots `overwritten` to fixed values.
+        If the affected constraints read only fixed values, the answer is the same in every state.
+        It stays UNDECIDED until one successor is seen.
         """
         needed = {read for slot in touched for read in self._read_with.get(slot, ())}
         if not needed:

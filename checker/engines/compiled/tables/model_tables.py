@@ -97,8 +97,8 @@ def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, view
     tables start from `memos`, the results of the Python engine if it began the search.
     """
     tables = cache.pop(Tables)
-    # `widen` adapts the tables to the new steps, and discards cached failures. If only some
-    # outcomes of an action failed, they would then look disabled, so such tables are not reused.
+    # Do not reuse tables in which an action failed for only some outcomes. `widen` discards cached
+    # failures, so those outcomes would look disabled.
     if (
         tables is not None
         and not tables.has_failed_outcome

@@ -143,10 +143,11 @@ class BatchPredicates:
         return results
 
     def _encode(self, memo: PredicateMemo, rows: StateVectors) -> tuple[U8, Integers]:
-        """Return a table of results, and each state's index into it.
+        """Return a table of the predicate's results, and each state's index into it.
 
-        The index concatenates the bits of the state's class numbers, one for each slot read so far.
-        The table is replaced by an empty one when a class number needs another bit.
+        Values that the predicate cannot tell apart share a class number. The index joins the bits
+        of these numbers, one number per slot read. If a number needs another bit, the table starts
+        again empty.
         """
         columns = [self._classify(classes, rows[:, slot]) for slot, classes in memo.columns]
         bits = [(len(classes.numbers) - 1).bit_length() for _, classes in memo.columns]
@@ -180,7 +181,8 @@ class BatchPredicates:
 
 def group_rows(rows: Integers, slots: list[Slot]) -> tuple[Integers, Integers]:
     """Group rows by their values in `slots`; return each group's first row and each row's group."""
-    # A row's code has its values as mixed-radix digits. Large codes are replaced by their ranks.
+    # Combine each row's values into one number, like digits. If the numbers get too large, replace
+    # them by their ranks.
     code = np.zeros(len(rows), np.int64)
     for slot in slots:
         if code.max(initial=0) >> MAX_CODE_BITS:

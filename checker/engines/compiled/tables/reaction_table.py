@@ -102,9 +102,8 @@ class InternedReactions(ValueTable):
         `takes` is the channel that the step receives from, if any. `old` has the value id in each
         slot that the step read.
 
-        A write of an unchanged value is omitted, except in the input channel, where it puts the
-        received message back. An append to a written slot is applied here. Other appends, and the
-        budget cost, are looked up later by the slot's current value.
+        Writes that change nothing are dropped. A write to `takes` is always kept, since it may put
+        the received message back.
         """
         new_ids: dict[Slot, int] = {}
         looked_up: list[tuple[Slot, int]] = []  # with the trie node that yields the new value

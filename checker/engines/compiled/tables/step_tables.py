@@ -1,13 +1,11 @@
 """Cache what each step of a model does, so that the native search code need not call Python.
 
-A state has one value id per *slot* (state variable). An *action*, such as a handler call, has one
-step for each possible outcome, and these steps form a `StepGroup`. The slots that it accesses, its
-*footprint*, may vary with the state. Each pair of outcome and footprint is a *case*. A case has a
-trie from its inputs (the received message and the values read) to its effect, a *reaction*.
+An action, such as a handler call, has one step for each possible outcome. The state variables
+(*slots*) that it accesses are its *footprint*, which may vary with the state.
 
-To fire a step, the native code (a *kernel*) tests that the budget, such as the number of faults
-left, allows it. It then selects the case and looks up the reaction. If that is missing, Python runs
-the action once and caches all its outcomes.
+Each pair of outcome and footprint is a *case*, and has its own cache. That cache is a trie from the
+received message and the values read to the step's effect (*reaction*). If the native code (a
+kernel) finds an entry missing, Python runs the action once and caches all its outcomes.
 
 Cases do not refer to step indices, so they stay valid if the model is rebuilt with more steps per
 action.
@@ -187,7 +185,7 @@ class StepTables(InternedReactions):
         return value_id
 
     def _mark_blocked(self, slot: Slot, value_id: int) -> None:
-        """Mark the steps that this value disables, if it is an empty channel or a low budget."""
+        """Mark the steps that a value disables by being an empty channel or too small a budget."""
         if slot in self._receivers and self.head[value_id] < 0:
             self._mark_disabled(value_id, self._receivers[slot])
         if steps := self._guarded.get(slot):
@@ -272,9 +270,10 @@ class StepTables(InternedReactions):
         return cases.ids
 
     def _select_cases(self, group: StepGroup, value_id: int) -> list[int]:
-        """Memoize and return each step's case, or a negative code, for a value of the selector.
+        """Memoize and return each step's case, given that the selector slot holds `value_id`.
 
-        The selector is the slot whose value decides which footprint the action has.
+        The selector slot's value decides the action's footprint. A step that is disabled or raises
+        gets a negative code instead.
         """
         _, select = self.model.hints.dynamic_footprints[group.step.action, group.step.arguments]
         steps = range(group.first, group.first + group.size)
@@ -322,7 +321,8 @@ class StepTables(InternedReactions):
         lookup = self.lookup
         roots = self.start.items
         message = -1
-        # The trie is keyed by the message, and then by each value or by whether it is non-empty.
+        # The trie's keys are the message and then the values read. If only a slot's emptiness
+        # matters, its key is a boolean.
         path = [row[slot] if empty == WHOLE_VALUE else row[slot] != empty for slot, empty in reads]
         if footprint.takes is not None:
             # A negative head means that the input channel is empty.
@@ -403,9 +403,9 @@ def disabled_code(outcome: Disabled) -> int:
 
 
 def surplus_code(first: int) -> int:
-    """Return the "disabled" code for a spare step of an action that has fewer outcomes than steps.
+    """Return the "disabled" code for a step that is left over when an action has few outcomes.
 
     `first` is the code of the action's first step. If that step is permanently disabled, so is the
-    spare.
+    leftover step.
     """
     return first if first == PERMANENTLY_DISABLED else DISABLED

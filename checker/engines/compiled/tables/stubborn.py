@@ -1,17 +1,17 @@
 """Compute which steps of a model depend on each other, for partial-order reduction.
 
-A state consists of *slots* (state variables). A slot is *busy* if it has pending work, and a state
-without busy slots is quiescent. In each state, the reduced search fires only the enabled steps of a
-*stubborn set* T, which contains:
+In each state, the reduced search fires only the enabled steps of a *stubborn set*. That set is
+built as follows:
 
-* for one busy slot, every step that handles its work or could make it idle;
-* for each enabled member, every step that conflicts with it;
-* for each disabled member, every step that could enable it.
+1. Pick a state variable (*slot*) with pending work, such as a channel with messages. Add every step
+   that handles or could clear that work.
+2. For each enabled step in the set, add every step that conflicts with it.
+3. For each disabled step in the set, add every step that could enable it.
 
-By the first rule, any path to a quiescent state takes a step of T, as does any fair infinite
-execution. By the other two, the first such step can be moved to the front. So the reduced search
-reaches every quiescent state at the same depth. It also fires all steps in one state of each cycle,
-so that none is postponed forever.
+By rule 1, every path to a quiescent state (one without pending work) takes a step of the set. So
+does every fair infinite execution. By rules 2 and 3, the first such step can be moved to the front.
+So the reduced search reaches every quiescent state at the same depth. It also fires all steps in
+one state of each cycle, so that none is postponed forever.
 
 Reordering keeps each slot's sequence of values, and so preserves single-slot invariants. It could
 hide a brief violation of an invariant on several slots. So steps that touch different slots of such
@@ -72,13 +72,14 @@ class Reduction:
         narrowing = {slot for slot, _ in model.hints.append_bounds.values()}
         # The slot whose value limits where steps can append; -1 unless all hints name the same one.
         self.slot = narrowing.pop() if len(narrowing) == 1 else -1
-        # The steps that may change the narrowing slot.
+        # The steps that may change `self.slot`.
         changers = [j for j, access in enumerate(self.accesses) if self.slot in access.changes]
         self.commutes: Commutes = cache(  # reused for every variant
             lambda slot, i, j: model.hints.commute(slot, model.steps[i], model.steps[j])
         )
         conflicts, enablers = relations(model, self.accesses, self.commutes)
-        # By value id: its variant, or -1 if that is not computed yet. It grows on demand.
+        # By value id of `self.slot`: the index of its dependency masks, or -1 if they are not
+        # computed yet. The array grows on demand.
         self.variant_by_value = np.full(64, -1, np.int32)
         # By step: the slot whose pending work it handles; -1 if none, or if that slot is unfair.
         serves = [
@@ -107,14 +108,15 @@ class Reduction:
     def add_variant(self, value_id: int, value: Value) -> None:
         """Compute the dependencies between steps for the states in which `self.slot` has `value`.
 
-        That value limits where steps can append, so this *variant* has fewer dependencies than the
-        general variant 0. Once there are MAX_VARIANTS variants, further values use variant 0.
+        That value limits the channels to which steps can append, so fewer steps depend on each
+        other. At most MAX_VARIANTS sets of dependencies are kept. Further values use the general
+        set, at index 0.
         """
         if value_id >= len(self.variant_by_value):
             self.variant_by_value = np.concatenate(
                 [self.variant_by_value, np.full(value_id + 1, -1, np.int32)]
             )
-        # The index of the new variant of the relations. Variant 0 is the general one.
+        # The index for this value's dependency masks. Those at index 0 hold in every state.
         count = len(self.arrays.conflicts)
         self.variant_by_value[value_id] = count if count < MAX_VARIANTS else 0
         self.arrays.variant_by_value = self.variant_by_value

@@ -33,8 +33,8 @@ def prefixes(path: str) -> list[str]:
 
 def diff_paths(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
     """Yield the differences between two states of a class node, each given as text by path."""
-    # The caller knows that the states differ. If no text differs, the change is in a value that is
-    # never printed.
+    # The caller knows that the states differ. Equal texts mean a change that the texts do not show,
+    # such as a new order.
     if old == new:
         yield "changes only in the order, sharing or types of its values"
     for path, text in new.items():

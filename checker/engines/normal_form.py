@@ -1,16 +1,14 @@
 """Define rewrites that map states which behave alike to one state, their *normal form*.
 
 A search then stores only normal forms. For example, states may differ only in the size of their
-sequence numbers. Whether a value can be rewritten depends on the whole state: a 4 can become a 3
-only if no other *slot* (state variable) holds a 3.
+sequence numbers. There are two kinds of rewrite:
 
-So each value has a set of *marks*, such as "holds a 3". A `Rule` rewrites the values with certain
-marks, unless some slot has a mark that forbids it. A search thus needs only each value's marks and
-rewrites, which it can cache.
-
-A `Renumbering` follows the rules. It may reduce the distance between two numbers to just "far
-apart". A step that brings them closer can then have several results: still far apart, or at some
-small distance. So a step's successors are a list, `form.all(fire(model, step, state))`.
+* A `Rule` changes single values: a 4 may become a 3, if no *slot* (state variable) holds a 3. Rules
+  test *marks*, which are facts about one value, such as "holds a 3". A search can cache each
+  value's marks and rewrites.
+* A `Renumbering` then changes all numbers of a state together. It may keep only that two numbers
+  are "far apart". After a step brings them closer, they may be near or still far apart. So one step
+  can have several successors: `form.all(fire(model, step, state))`.
 
 Whoever supplies a normal form must show that it preserves the steps and the properties.
 """
@@ -80,7 +78,8 @@ class NormalForm:
     # exceeds 1, `keys` returns a value's eight-byte hash (Zobrist) key under each renaming.
     renamings: int = 1
     keys: Callable[[Slot, Any], bytes] = lambda slot, value: b""
-    renumbering: Renumbering | None = None  # no rule may apply to its results
+    # Runs after the rules. It must produce states to which no rule applies.
+    renumbering: Renumbering | None = None
 
     def all(self, state: State) -> list[State]:
         """Return a state's normal forms. This is the reference for the compiled search."""

@@ -202,9 +202,9 @@ class ReferenceSearch:
         return False
 
     def record_edges(self, i: int, steps: list[int], targets: list[int], is_active: bool) -> None:
-        """Store the edges of state i. Unless `is_active`, also run the checks for quiescent states.
+        """Store the edges of state i, and check it further if it may be quiescent.
 
-        `is_active` says that some node's step leads to another state.
+        It may be quiescent if `is_active` is false, meaning that no node's step changes it.
         """
         if self.admissions.awaited:
             self.admissions.report(self, i, steps, targets)
@@ -227,9 +227,9 @@ class ReferenceSearch:
         self.check_kinds(i, kinds)
 
     def check_inactive(self, i: int, steps: list[int]) -> None:
-        """Check the properties of quiescent states in state i, which no node's step changes.
+        """Treat state i as quiescent, and check the properties that apply to such states.
 
-        `steps` are the steps that are enabled there.
+        The caller has found that no node's step changes the state. `steps` are its enabled steps.
         """
         if self.declares_quiescence:  # `add` has then already tested for quiescence
             return

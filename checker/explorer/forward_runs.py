@@ -31,8 +31,9 @@ class ForwardReport:
     reached: frozenset[str]
     unfired_timer: int  # microseconds of the longest timer that never ended in the natural run
     warnings: tuple[CodedWarning, ...]
-    caveats: Mapping[str, CodedWarning]  # by a key that is the same on every graph
-    hops: Mapping[CodedWarning, bool]  # by warning of no next hop: whether one was seen
+    caveats: Mapping[str, CodedWarning]  # Each caveat has the same key on every network.
+    # For each warning that no next hop was found: whether a next hop was seen after all.
+    hops: Mapping[CodedWarning, bool]
 
 
 class ForwardRuns(Protocol):

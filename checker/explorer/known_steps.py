@@ -57,9 +57,9 @@ def take_known_steps(
             argument = state[channel][0]
             after[channel] = state[channel][1:]
         value, appends, _ = node.reactions.get((index, id(argument), value.links), NO_REACTION)
-        # Leave an uncached step to the caller. Do the same with a step that touches no channel, if
-        # there are properties of quiescent states: the step may change nothing, and the caller may
-        # then have to check them.
+        # Leave an uncached step to the caller. A step that touches no channel may change nothing,
+        # so the state may be quiescent. Leave that step to the caller too, if any property is about
+        # quiescent states.
         if value is None or (channel is None and not appends and observer.quiescent):
             return candidates, index
         after[slot] = value

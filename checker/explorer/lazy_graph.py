@@ -210,9 +210,10 @@ class LazyGraph(StateGraph[StateNode]):
     def pending_rows(
         self, node: StateNode, is_wanted: Callable[[Step], bool]
     ) -> Iterator[Row | None]:
-        """Yield the successor of each enabled, wanted step; None if it is pruned or raises.
+        """Yield the successor row of each enabled step that `is_wanted` accepts.
 
-        Steps are evaluated lazily, since callers can usually stop after the first.
+        Yield None if a step is pruned or raises. Steps are evaluated lazily, since callers can
+        usually stop after the first.
         """
         cases = [case for case in self.rows.cases_in(node.row) if is_wanted(case[0].step)]
         try:

@@ -52,7 +52,7 @@ SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that
 # inputs, so the cost is quadratic in the length.
 MAX_SPOT_CHECK_STEPS = 1000
 # Live runs are abandoned for the graph once their extra work exceeds one of these two limits.
-MAX_REPEATS_PER_STEP = 4  # inputs that are given again to bring an object back to an earlier state
+MAX_REPEATS_PER_STEP = 4  # inputs replayed to restore an object's earlier state
 MAX_FOLLOWED_SHARE = 0.1  # the fraction of runs that may be repeated on the graph
 GRACE_STEPS = 500
 GRACE_RUNS = 10
@@ -108,7 +108,8 @@ class Sampling:
     def can_keep_models(self, system: BuildableNetwork) -> bool:
         """Return whether a compiled model can be kept and reused for other runs.
 
-        It can if whether a step forces a rebuild of the model does not depend on earlier runs.
+        Some steps force a rebuild of the model. Reuse is safe if earlier runs cannot affect which
+        steps do.
         """
         return not system.merges_dicts  # merging dict orders depends on all calls so far
 
@@ -333,8 +334,8 @@ class PlainRuns(LiveRuns):
         return (
             repeats > MAX_REPEATS_PER_STEP * (sampler.steps + GRACE_STEPS)
             or self.followed > MAX_FOLLOWED_SHARE * sampler.run_count + GRACE_RUNS
-            # Prefer the graph once an exception has been found. A live run would end each time that
-            # it is raised again, whereas a run on the graph takes a different step.
+            # Prefer the graph once a handler has raised. Live runs would keep ending at that
+            # exception, whereas a run on the graph takes another step instead.
             or EXCEPTION not in sampler.pending
         )
 
@@ -373,9 +374,9 @@ class PlainRuns(LiveRuns):
         return make_lockstep(self.builder, self.executor, self.sampler.graph)
 
     def report(self, walk: Walk, seed: int, weigh: Weigh, reason: str) -> None:
-        """Record the failures of a live run that the graph did not confirm, as disagreements.
+        """Record a disagreement for each failure that occurs on live objects but not on the graph.
 
-        First rule out that the user's code caused them, by changing a global or a property's
+        First rule out two mistakes in the user's code: changing a global, and changing a property's
         arguments.
         """
         self.builder.verify()  # a handler that changes a global is refused

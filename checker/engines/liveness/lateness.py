@@ -117,10 +117,9 @@ class UndisturbedPaths:
         return longest
 
     def overdue(self, deadline: int) -> Iterator[int]:
-        """Yield the states that can be overdue, unless a disturbance must follow.
+        """Yield the states that can be reached after `deadline` has passed.
 
-        A disturbance must follow if it is enabled and subject to fairness. It restarts the
-        deadline.
+        Skip a state if fairness forces one of its disturbances, since that restarts the deadline.
         """
         steps = enumerate(self.model.steps)
         owed = {index for index, step in steps if self.disturbs[index] and step.kind.is_fair}
@@ -148,9 +147,10 @@ class UndisturbedPaths:
         return state, backwards[::-1]
 
     def previous_wait(self, end: int, left: float) -> tuple[int, list[int], float]:
-        """Walk back from `end` to the nearest tick on a path that takes more time than `left`.
+        """Find the nearest tick before the state `end`.
 
-        Return the state before that tick, the steps in reverse, and the tick's duration.
+        Only undisturbed paths that take more than `left` microseconds count. Return the state
+        before the tick, the steps in reverse, and the tick's duration.
         """
         routes: dict[int, list[int]] = {end: []}
         queue = [end]

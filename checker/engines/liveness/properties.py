@@ -94,10 +94,10 @@ class ExploredGraph(ABC):
 
     @abstractmethod
     def shortest_paths(self, sources: States, among: States, bound: int) -> ShortestPaths:
-        """Find the shortest paths that reach one of `sources` and then stay within `among`.
+        """Find the shortest paths from an initial state that visit `sources`, then stay in `among`.
 
-        Lengths count from an initial state, and those of `bound` or more are UNREACHED. Ties go to
-        the least previous state, and then to the least step.
+        A length of `bound` or more is given as UNREACHED. Ties go to the least previous state, and
+        then to the least step.
         """
 
     @abstractmethod
@@ -206,7 +206,8 @@ class Refutation:
     def __init__(self, graph: ExploredGraph) -> None:
         self.graph = graph
         self.best: Counterexample | None = None
-        self.lower_bound = inf  # on the length of any lasso, or path that misses a deadline
+        # No lasso is shorter than this, and neither is a path that misses a deadline.
+        self.lower_bound = inf
 
     @property
     def bound(self) -> int:
@@ -237,7 +238,7 @@ class Refutation:
         graph = self.graph
         region = graph.fair_region(graph.states, graph.states ^ graph.terminal, internal=True)
         if region.sccs:
-            # Evaluate the predicates only on these cycles: they may raise in states that the run
+            # Evaluate the predicates only on the fair cycles: they may raise in states that the run
             # merely passes through.
             restless = graph.subset(state for scc in region.sccs for state in scc)
             failing = graph.between(0, 0)
@@ -264,11 +265,10 @@ class Refutation:
         return self
 
     def cannot_rest(self, prop: Property) -> None:
-        """Look for a counterexample in which the network can never come to rest again.
+        """Look for a lasso after which the network stays busy forever.
 
-        Rest is what `on_rest` waits for: nothing is pending, and non-periodic timers have stopped.
-        The counterexample is a lasso into a *trap*: a fair SCC that no step leaves, and that
-        `prop.traps` confirms.
+        Busy means that work is pending or a non-periodic timer runs, so `on_rest` keeps waiting.
+        The lasso ends in a *trap*: a fair SCC that no step leaves. `prop.traps` confirms each trap.
         """
         graph = self.graph
         model = graph.model
@@ -284,8 +284,8 @@ class Refutation:
                         exits.append((model.steps[step], state))
             if any(prop.traps.may_rest(model, graph.vector(state)) for state in scc):
                 return False
-            # The SCC is still a trap if a step constraint blocks each step that would leave it,
-            # such as a tick that must wait.
+            # A step out of the SCC does not count if a step constraint blocks it. An example is a
+            # tick that must wait.
             if not all(failed_constraint(step, graph.vector(state)) for step, state in exits):
                 return False
             return bool(prop.traps.fails_in(model, [*map(graph.vector, scc)]))
@@ -315,7 +315,7 @@ class Refutation:
     def misses_goal(self, premise: Predicate, goal: Predicate) -> None:
         """Refute `premise` leads to `goal` by a terminal state or a fair cycle without the goal."""
         graph = self.graph
-        # The states without the goal in which an execution can end or cycle.
+        # The states that lack the goal, and are terminal or on a cycle.
         stuck = graph.failing(goal, graph.terminal | graph.cyclic)
         region = graph.fair_region(stuck, stuck)
         ends = graph.members(stuck & graph.terminal)

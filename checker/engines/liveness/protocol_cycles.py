@@ -12,15 +12,15 @@ from .sccs import cyclic_sccs
 
 
 def count_cycles(search: Search) -> tuple[list[int], int, int]:
-    """Classify the strongly connected components (SCCs) that the nodes' own steps form.
+    """Find and count the cycles that consist only of the nodes' own steps.
 
-    A *move* is a step of the environment. An SCC is unfair if a slot (state variable) has pending
-    work in all its states, and none of its steps processes (*serves*) that work. The model's
-    `unfair_slots` are exempt. Returns:
+    Each strongly connected component (SCC) counts as one cycle. An SCC is unfair if it ignores
+    work: a state variable has pending work throughout, but no step processes it. The model's
+    `unfair_slots` may be ignored. Returns:
 
-    * the states of the SCCs in which no move remains;
+    * the states of the SCCs in which the environment has no moves left;
     * `unfair_cycles`, the number of those SCCs that are unfair;
-    * `waiting_cycles`, the number of fair SCCs in which moves remain, but none is enabled.
+    * `waiting_cycles`, the number of fair SCCs in which moves are left, but none is enabled.
     """
     edges = search.graph.edges
     steps = search.model.steps

@@ -46,8 +46,8 @@ def check_recurrence(search: Search) -> dict[str, Counterexample]:
                 if before is not None and search.quiescent[state]:
                     yield Counterexample(*search.path(state), None, before)
                 continue
-            # For STABILIZATION, a predicate's Violation is no failure, but holds the value
-            # observed. The property fails if that value changes along an edge inside an SCC.
+            # A STABILIZATION predicate uses its Violation only to report the value that it
+            # observed. The property fails if that value changes on a cycle.
             for step, target in edges(state):
                 after = evaluate(prop, target) if target in scc_of[state] else None
                 if after and after != before:

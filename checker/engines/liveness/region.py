@@ -24,12 +24,13 @@ class Edge(NamedTuple):
 
 
 class Goal(NamedTuple):
-    """What the next segment of a fair cycle must achieve, while the cycle is being built.
+    """What the next segment must do, as a fair cycle is built segment by segment.
 
-    `pending` holds the classes that have been enabled in every state so far, but never taken.
-    `lost` holds the classes that deliver a message which the cycle has lost. The segment must take
-    a class from either set, or disable a pending class. If both sets are empty, it must return to
-    `end`, where the cycle began.
+    The segment must take a step of a fairness class in `pending` or `lost`, or disable a class in
+    `pending`. If both sets are empty, it must return to `end`, where the cycle began.
+
+    The `pending` classes have been enabled all along, but never taken. The `lost` classes deliver
+    messages that the cycle has lost.
     """
 
     pending: frozenset[int]  # classes to take or to disable

@@ -15,7 +15,8 @@ def cyclic_sccs(
     """
     sccs = []
     stack: list[int] = []  # the visited states whose SCC is not complete yet
-    low: dict[int, int] = {}  # by state: the least position in `stack` that it is known to reach
+    # By state: the lowest position in `stack` known to be reachable from that state.
+    low: dict[int, int] = {}
     done = 1 << 62  # the `low` of a state whose SCC is complete; it never lowers another
     for root in states:
         if root in low:

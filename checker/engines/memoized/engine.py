@@ -117,8 +117,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def run(self, observe: Callable[[Progress], None] | None) -> None:
         """Search to the end. A resumed search first completes the level in which a step raised."""
         self.prepare_loop()
-        # The search stopped while expanding `failed_state`, and the model has since gained steps.
-        # The last entry of `levels` is the id at which the interrupted level ends.
+        # A resumed search continues at `failed_state`, whose expansion raised. First finish that
+        # state's level, which ends at the id `levels[-1]`.
         if self.failed_state is not None:
             i = self.failed_state
             while i < self.levels[-1]:
@@ -147,7 +147,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def checks_by_step(self, predicates: Iterable[Predicate]) -> list[list[Check]]:
         """Return for each step the predicates that read a slot which it may change."""
         observed = [(p.observed, make_check(self.predicates[p])) for p in predicates]
-        # Under symmetry a successor is replaced by a renaming, which may differ in any slot.
+        # Symmetry reduction may rename the nodes in a successor, which can change any slot.
         if self.canonical is not None:
             return [[check for _, check in observed]] * len(self.model.steps)
         written = [*map(written_slots, self.model.steps)]
@@ -190,9 +190,9 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
     def fire_steps(self, i: int, end: int = 0) -> Edges:
         """Discover the successors of state i, and return its edges.
 
-        `SearchLoop` in `native/memoized.pxi` is a native copy of this method and `discover`, and
-        must change with them. Only that copy uses `end`: it also expands later states before `end`,
-        until a cache misses or no node's step changes a state.
+        Keep this method and `discover` in step with their native copy, `SearchLoop` in
+        `native/memoized.pxi`. Only that copy uses `end`, to go on with the states before that id.
+        It stops at a cache miss, or at a state that no node's step changes.
         """
         self.current_state = i
         fired, lookup, canonical = self.fired, self.ids.get, self.canonical  # locals are faster
@@ -211,7 +211,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
                         steps.append(step)
                         targets.append(i)
                     continue
-                # Under symmetry, a renaming of the successor may be known.
+                # With symmetry reduction, the successor may have been visited under other node
+                # names.
                 if target is None and canonical is not None:
                     target = lookup(after := canonical(after))
                 if target is None:

@@ -1,19 +1,19 @@
 """Compute the successors of states in pure Python, running each step once per distinct input.
 
-A state is a *row*, with one value id per *slot* (state variable). An *action* is a group of steps,
-one for each outcome of a handler call. Its *footprint* is the set of slots that it accesses.
+A state is a *row*, with one value id per *slot* (state variable). An *action* is a handler call,
+with one step for each outcome. Its *footprint* is the set of slots that it accesses.
 
-Finding a row's successors takes three lookups, each in a table that is filled on demand:
+Three kinds of table, filled on demand, give a row's successors:
 
-1. Which actions may be enabled? Actions are indexed by a *trigger*, a slot that alone can disable
-   them, such as their input channel. So one lookup rules out all actions of an empty channel. Each
-   remaining action, with its footprint, is a *case*.
-2. What does a case do? The values that it reads select its *reactions*: the writes and appends of
+1. Which actions may be enabled? One slot, the action's *trigger*, often rules it out: an empty
+   channel has nothing to deliver. So each value of a trigger maps to the actions that remain,
+   called *cases*.
+2. What does a case do? The values that it reads map to its *reactions*: the writes and appends of
    each outcome.
-3. What does an append give? A table maps the slot's old value id to the new one.
+3. What does an append give? The slot's old value id maps to the new one.
 
-An exception raised while filling a table is postponed (`reraise`) until the search reaches its
-step. Steps then fail in the same order as in the unoptimized reference search.
+If filling a table raises, the exception waits until the search reaches its step. So steps fail in
+the same order as without caches.
 """
 
 from __future__ import annotations
@@ -71,7 +71,8 @@ class AppendCache(ValueCache[int]):
 class Precondition(NamedTuple):
     """A step's conditions on slots outside its footprint."""
 
-    may_be_busy: frozenset[Slot | None] | None  # if set, all other slots must be idle
+    # If set, the step is enabled only while no other slot has pending work.
+    may_be_busy: frozenset[Slot | None] | None
     # For each of the step's constraints: the constraint, a cache of whether it applies (by value
     # id), and its memoized predicate.
     guards: tuple[tuple[StepConstraint, dict[int, bool], MemoizedFunction], ...]
@@ -97,7 +98,8 @@ class MemoizedAction:
     step: Step
     precondition: Precondition | None
     budget: tuple[Slot, ValueCache[int | None]] | None  # the budget left, or None if too low
-    selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None  # a dynamic footprint
+    # A slot, and a function that computes the action's footprint from that slot's value.
+    selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None
     last_case: Case | None = None  # the latest case that receives from no channel
     # The latest footprint, with its key function and its tables by message.
     last_tables: tuple[Footprint, Callable[[Row], Hashable], dict[str, Reactions]] | None = None
@@ -177,9 +179,9 @@ class MemoTables(Translation):
         self.append_results: dict[tuple[Slot, str], AppendCache] = {}
         # (action, accessed slots) -> identity of the received message -> table of reactions.
         self.reactions: dict[Hashable, dict[str, Reactions]] = {}
-        # The effects of all outcomes, by (`id` of a table of reactions, key). They are kept only if
-        # an outcome is permanently disabled: the compiled engine's partial-order reduction must
-        # know that, and reactions omit disabled outcomes.
+        # The effects of all of an action's outcomes, by (`id` of a table of reactions, key). They
+        # are stored only if an outcome is permanently disabled. Reactions omit that fact, but the
+        # compiled engine's partial-order reduction needs it.
         self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
         # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
         self.key_functions: dict[Hashable, Callable[[Row], Hashable]] = {}
@@ -190,9 +192,11 @@ class MemoTables(Translation):
         self.model = model
         self.declares_quiescence = model.declares_quiescence
         self.evaluated = [0] * len(model.steps)  # by an action's first step: its evaluations
-        # Consecutive actions with the same trigger share a table, which preserves the step order.
+        # The trigger of each table in `cases`. Only consecutive actions share a table, so that
+        # steps stay in order.
         triggers: list[Slot] = []
-        # For each such table: its trigger's value id -> the cases that the value may enable.
+        # One table per group of actions: a value id of their trigger -> the cases that may be
+        # enabled.
         self.cases: list[ValueCache[tuple[Case, ...]]] = []
         for trigger, actions in groupby(self.make_actions(), attrgetter("trigger")):
             triggers.append(trigger or 0)  # without a trigger, any slot will do
@@ -241,7 +245,8 @@ class MemoTables(Translation):
         """Yield the model's actions in step order, with empty caches."""
         for group in step_groups(self.model):
             step = group.step
-            # A slot, and a function from its value to the step's actual footprint; or None.
+            # If the step's footprint depends on a slot's value, `selector` is that slot and a
+            # function that computes the footprint.
             selector = self.model.hints.dynamic_footprints.get((step.action, step.arguments))
             # `cost` is a budget slot and a function that charges it. Cache that by value id.
             budget = step.cost and (step.cost[0], ValueCache(partial(self.charge, *step.cost)))
@@ -277,7 +282,7 @@ class MemoTables(Translation):
             try:
                 if is_conditional:
                     if (precondition := action.precondition) is not None:
-                        # Some steps wait until all slots but the `allowed` ones are idle.
+                        # Some steps are enabled only if no slot outside `allowed` has pending work.
                         allowed = precondition.may_be_busy
                         if not (allowed is None or quiescent or self.busy_slots(row) <= allowed):
                             continue
@@ -414,7 +419,7 @@ class MemoTables(Translation):
         values = self.values
         if not channels:
             return projection(reads)
-        # Key on the emptiness of those channels, so that all their contents share one entry.
+        # For channels that the step only tests for emptiness, the key ignores the messages.
         if (reads, channels) not in self.key_functions:
             project = projection(tuple(slot for slot in reads if slot not in channels))
 
@@ -436,10 +441,10 @@ class MemoTables(Translation):
         table: Reactions,
         key: Hashable,
     ) -> tuple[Reaction, ...]:
-        """Run an action on `row`, and return its enabled steps' reactions, cached as `table[key]`.
+        """Run an action on `row`. Return its reactions, and cache them as `table[key]`.
 
-        If an outcome raises, nothing is cached, and the exception must wait until the earlier
-        outcomes have fired. So a last, dummy reaction is returned, whose append raises it.
+        If an outcome raises, nothing is cached. The earlier outcomes must still fire first. So the
+        result ends in a dummy reaction, which raises the exception when it is applied.
         """
         # The message that the action consumes: the first one in its channel.
         known = self.values

@@ -44,10 +44,11 @@ class ReadTracker:
 
 
 class PredicateMemo:
-    """One predicate's cached results, keyed by the class of the value in each slot of `columns`.
+    """The cached results of one predicate.
 
-    Some predicates read *lazily*, that is, only the slots that they need in a given state. Their
-    slots move from `unread` to `columns` as evaluations read them.
+    `columns` lists the slots that the predicate reads. The cache key has the class of each one's
+    value. A *lazy* predicate reads only the slots that it needs in a given state. Its slots start
+    in `unread`, and move to `columns` when first read.
     """
 
     def __init__(self, memos: PredicateMemos, predicate: Predicate) -> None:

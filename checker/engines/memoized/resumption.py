@@ -33,9 +33,8 @@ def suspend(search: MemoizedSearch, failed: StepFailed) -> None:
     if not isinstance(failed.cause, BranchLimitExceeded):
         return
     search.context.cache.put(search)
-    # The search must start afresh if it stores edges and a step has a constraint. A violated
-    # constraint stores one pruned edge per outcome, and those of the added outcomes would be
-    # missing.
+    # Start afresh if edges are stored and a step has a constraint. A violated constraint leaves one
+    # pruned edge per outcome, so the stored graph would lack the edges of the new outcomes.
     if search.keeps_edges and any(step.constraints for step in model.steps):
         search.failed_state = None
     if (i := search.failed_state) is None:

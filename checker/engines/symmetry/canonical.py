@@ -1,12 +1,12 @@
 """Compute one key for all states that differ only by a renaming of interchangeable nodes.
 
-Symmetry reduction stores this *canonical* key in the visited set. Each pair of a *slot* (state
-variable) and a value has an id, so renaming a state takes only table lookups. The result of a
-renaming is an *image*, and the set of all images is an *orbit*.
+Symmetry reduction stores this *canonical* key in the visited set. A renamed value is an *image*,
+and all images of a value form its *orbit*. Each value of a *slot* (state variable) has an id, so
+renaming takes only table lookups.
 
-If there are few renamings, all are *enumerated*, and the least image of a state is its key.
-Otherwise the names are sorted by a *signature*, a weight for the role that a name plays in the
-state. Ties may then leave an orbit with several keys, which costs reduction but not soundness.
+If there are few renamings, all are tried, and the least result is the key. Otherwise the nodes are
+sorted by a weight that reflects their role in the state. After a tie, equivalent states may get
+different keys. The search then visits more states, but stays sound.
 """
 
 from __future__ import annotations
@@ -42,13 +42,15 @@ class Symmetry:
         self.names = [*chain(*groups)]
         self.is_enumerated = prod(factorial(len(group)) for group in groups) <= MAX_ENUMERATED
         later_names = [name for group in groups for name in group[1:]]
-        # By name: the generator that swaps it with its predecessor, or -1 at the start of a group.
+        # For each node name: the index of the swap with the previous name, or -1 if it is first in
+        # its group.
         self.swap_before = [later_names.index(n) if n in later_names else -1 for n in self.names]
         # By generator and name: the index of the name that it becomes.
         self.name_images = [
             [self.names.index(each.swap(name)) for name in self.names] for each in self.generators
         ]
-        # How to build each permutation but the identity: (index of an earlier one, swap to apply).
+        # Each entry builds a permutation of the names: (index of an earlier permutation, swap to
+        # apply to it). The identity needs no entry.
         self.words = self.spanning_tree() if self.is_enumerated else []
         self.ids: dict[tuple[int, str], int] = {}  # (slot, the value's identity) -> id
         self.values: list[tuple[int, Any]] = []  # id -> (slot, value)
@@ -59,7 +61,10 @@ class Symmetry:
         self.lock = RLock()  # held while the tables grow
 
     def spanning_tree(self) -> list[tuple[int, int]]:
-        """Return how to build each permutation but the identity: (earlier one, swap to apply)."""
+        """Return a recipe for each permutation of the names, except the identity.
+
+        A recipe is (index of an earlier permutation, index of the swap to apply to it).
+        """
         # A permutation lists the image of each name's index. Start from the identity.
         permutations = [[*range(len(self.names))]]
         words = []
@@ -80,10 +85,9 @@ class Symmetry:
         return self.ids[key]
 
     def add_orbit(self, slot: int, value: Any) -> None:
-        """Give ids to a new value of `slot` and to all its renamings, and extend the tables.
+        """Give ids to a new value of `slot` and to all its renamings.
 
-        `swapped` gets each new value's image under each generator. If all renamings are enumerated,
-        `permuted` gets its image under each. Otherwise `signatures` gets its weights. The caller
+        Also extend the tables by id: `swapped`, and either `permuted` or `signatures`. The caller
         holds the lock.
         """
         first = len(self.values)
@@ -128,8 +132,8 @@ class Symmetry:
         """
         signatures = self.signatures
         signatures += ([0] * len(self.names) for _ in orbit)
-        # Swaps can reach every (value, name) pair from a pair whose value is `orbit[0]`. So start
-        # only from that value.
+        # Start only from `orbit[0]`, once per name. Swaps lead from there to every other (value,
+        # name) pair.
         for start in range(len(self.names)):
             weight = 1 + self.random.getrandbits(SIGNATURE_BITS)
             stack = [(orbit[0], start)]
@@ -164,7 +168,7 @@ class Symmetry:
         return self.canonical([self.intern(slot, value) for slot, value in enumerate(state)])
 
     def representatives(self, values: Sequence[Any]) -> Callable[[Row], Row]:
-        """Return a function that maps a state to the first renaming of it that the function saw.
+        """Return a function that maps equivalent states to one representative, the first seen.
 
         The function takes and returns a row: a state with one index into `values` per slot.
         """

@@ -34,7 +34,7 @@ class SnapshotRenamer:
         self.merger = lowering.merger
         # (swap, a value's digest) -> the renamed value.
         self.images: dict[tuple[Swap, str], Any] = {}
-        # By node and class: the initial states' definitions, by their constructor's arguments.
+        # (node name, class) -> constructor arguments -> the node's definition in an initial state.
         self.definitions: dict[tuple[str, type], dict[bytes, NodeDefinition]] = {}
         for states in self.nodes.initial_states:
             for name, state in states.items():
@@ -53,10 +53,10 @@ class SnapshotRenamer:
         return self.images[swap, value.digest]
 
     def rename(self, swap: Swap, value: Any) -> Any:
-        """Return the image of a packet, or of a snapshot as a state of the renamed node."""
+        """Return a packet or snapshot with the names swapped, including the node's own name."""
         if not isinstance(value, MergedSnapshot):
             return self.nodes.packer.pack(self.thaw(swap, value.form))
-        # The variants differ only in the order of their dicts, so any one will do.
+        # A snapshot merges node states that differ only in dict order. Any of them will do.
         state = value.variants[0]
         if not state.is_thawable:
             raise SymmetryUnavailable(
@@ -70,7 +70,7 @@ class SnapshotRenamer:
         return snapshot.failed if value.has_failed else snapshot
 
     def thaw(self, swap: Swap, form: Form) -> Any:
-        """Return a live object for the renamed form."""
+        """Swap the names in `form`, and rebuild an ordinary Python object from it."""
         try:
             return thaw(rename_terms(swap, form), self.nodes.references)
         except UnsupportedState as error:

@@ -156,8 +156,8 @@ class HandlerCheck(Equivariance):
             raise SymmetryUnavailable(
                 "a monitor or a synchronous link sees that IN_RANGE sends in the order of names"
             )
-        # Keep the order if this call gives a monitor a `Note`, and the order of some sends can be
-        # observed. The monitor might then see where the `Note` comes among those sends.
+        # The order matters if the call passes a `Note` to a monitor, and also has sends whose order
+        # is observable. The monitor might see where the `Note` comes among them.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )
@@ -261,7 +261,8 @@ class MoveCheck(Equivariance):
             return None
         # Only monitors and synchronous links can see the order of inputs to different nodes.
         if not (self.compiler.observers or self.compiler.policy.synchronous):
-            # Sort those inputs by receiver, and keep the order of each receiver's own.
+            # Sort the move's inputs to nodes by receiver. Inputs to the same receiver keep their
+            # order.
             change = replace(change, tells=FIFO.normalize(change.tells, False))
         return identity(change)
 

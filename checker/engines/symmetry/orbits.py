@@ -62,7 +62,11 @@ class Equivariance(ABC):
 
     @abstractmethod
     def compare(self, swap: Swap, argument: Any, result: Any, image: Any, actual: Any) -> None:
-        """Raise ModelError unless `actual`, the result for `image`, is the image of `result`."""
+        """Raise ModelError unless `result`, renamed, equals `actual`.
+
+        `result` is the function's result for `argument`, and `actual` for the renamed input
+        `image`.
+        """
 
     def verify(self, argument: Any) -> None:
         """Check the orbit of an input, unless that has been done. Raises ModelError."""

@@ -3,10 +3,10 @@
 Symmetry reduction needs this. Each predicate is wrapped, so that it tests whether all renamings of
 a new input (its *orbit*) give the same result.
 
-Testing every combination of whole values would be slow. So values that look the same to the
-predicates form a *class*, and each combination of classes is tested once. That is sound only if
-each swap of two names maps all members of a class into one class. If a swap does not, the model is
-rebuilt, and that property is then tested on whole values.
+Testing every input would be slow. So values that look the same to the predicates form a *class*,
+and each combination of classes is tested once. This assumes that two values which look the same
+still do after a renaming. If they do not, the model is rebuilt, and that property is tested without
+classes.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class PredicateCheck(Equivariance):
             swap: {scope: self.scope_image(swap, scope) for scope in self.by_scope}
             for swap in self.swaps
         }
-        # A slot with what the predicates see of its value -> the number of that class.
+        # (slot, what the predicates see of its value) -> class number.
         self.class_numbers: dict[Hashable, int] = {}
         self.classes: dict[int, int] = {}  # value id -> class
         self.class_images: dict[int, list[int]] = {}  # [class][swap] -> the renamed class
@@ -77,9 +77,9 @@ class PredicateCheck(Equivariance):
         self.predicates = tuple(map(self.verifying, predicates))
 
     def observe_images(self) -> None:
-        """Extend `projections` to the renamed counterparts of each slot that predicates read.
+        """Add the renamed counterpart of each slot in `projections`, such as node s2 for s1.
 
-        If an earlier build of the model found the classes too coarse, use whole values instead.
+        If this property must be tested without classes, observe each slot's whole value.
         """
         slots = [*self.projections]
         for slot in slots:  # the list grows during the loop

@@ -53,8 +53,8 @@ class Automorphism:
         net = layout.net
         # A list or tuple among the moves is a sequence. A single move is a sequence of one.
         self.moves = self.match([m if isinstance(m, list | tuple) else [m] for m in net.moves])
-        # Only check that these moves have images. No state holds their indices, so the mapping is
-        # not kept.
+        # The repeatable moves need images too. No state holds their indices, so the mapping is not
+        # kept.
         for repeatable in (layout.may, net.settles, [net.on_rest] if net.on_rest else []):
             self.match([[move] for move in repeatable])
         for timer in net.background:
@@ -139,7 +139,10 @@ class Automorphism:
         return tuple(value[account] for account in self.accounts[budget])
 
     def match(self, sequences: Sequence[Sequence[Any]]) -> list[int]:
-        """Pair each sequence of moves with its image; return the permutation of all the moves."""
+        """Pair each sequence of moves with its image, and return the index of each move's image.
+
+        The moves are numbered consecutively across all sequences.
+        """
         moves: list[Any] = []
         # By the description of a sequence: the positions in `moves` at which such sequences begin.
         starts: dict[Hashable, list[int]] = defaultdict(list)
@@ -155,7 +158,8 @@ class Automorphism:
             # Equal sequences are paired in order, and each serves as an image only once.
             start = candidates.pop(0)
             permutation += range(start, start + len(sequence))
-        # Calls of a function move are verified against its counterpart, which must be unique.
+        # A move that is a function must have exactly one image, since its calls are later compared
+        # with that image's.
         for move, image in zip(moves, map(moves.__getitem__, permutation), strict=True):
             if callable(move) and self.functions.setdefault(id(move), image) is not image:
                 raise SymmetryUnavailable(f"the move {move_text(move)} has several counterparts")
@@ -178,10 +182,10 @@ class Automorphism:
         return (slot if isinstance(slot, str) else None, *names)
 
     def match_initial_states(self) -> None:
-        """Require that the swap maps initial states, before any `start` handler, to initial states.
+        """Raise unless the image of each initial state is also an initial state.
 
-        Also record that mapping in `origins`. An origin is the index of the initial state to which
-        restarted nodes return.
+        The states are compared before any `start` handler runs. Their indices are mapped in
+        `origins`, since a restarted node returns to an initial state by index.
         """
         names = [name for name in self.layout.names if name != ORIGIN]
         states = [
@@ -208,7 +212,8 @@ class Automorphism:
             value.node if isinstance(value, NodeState) else value
             for value in (state[slot], image[slot])
         )
-        # Only class nodes have variants. Those differ only in dict order, so any one will do.
+        # A mutable node is stored as several `variants` that differ only in dict order. Any will
+        # do.
         if hasattr(actual, "variants") and hasattr(renamed, "variants"):
             first, second = actual.variants[0], renamed.variants[0]
             if first.unordered_digest == second.unordered_digest:
@@ -223,10 +228,10 @@ class Automorphism:
 
 
 def bound_values(function: Any) -> list[Any]:
-    """Return what a partial application, default arguments or a closure supply to a function."""
+    """Return the values bound into a function: `partial` arguments, defaults and closure cells."""
     if isinstance(function, partial):
         return [*function.args, *function.keywords.values(), *bound_values(function.func)]
-    # A bound method or a callable object is supplied by the attributes of its instance.
+    # For a bound method or a callable object, use the attributes of the instance.
     if not isfunction(function):
         return [*getattr(getattr(function, "__self__", function), "__dict__", {}).values()]
     defaults = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]

@@ -28,8 +28,9 @@ from roamcheck.model.interface import (
 # TAKE dequeues from a FIFO channel, and APPEND adds to its other end. Neither reads the rest of the
 # channel. WAIT is the access of a step that finds its input channel empty.
 READ, WRITE, TAKE, APPEND, WAIT = MODES = range(5)
-# Two accesses to one slot conflict if their order matters. This lists the conflicts of each mode.
-# No tuple has WAIT: a waiting step is disabled, so it is on no path that could be reordered.
+# The modes with which each mode conflicts. Two accesses to one slot conflict if their order
+# matters. WAIT is never listed as a conflict: a waiting step is disabled, so there is nothing to
+# reorder.
 CONFLICTS = {
     READ: (WRITE, TAKE, APPEND),
     WRITE: (READ, WRITE, TAKE, APPEND),
@@ -56,15 +57,16 @@ class Accesses(NamedTuple):
     """The accesses of a step that are known before its handler runs."""
 
     inputs: int
-    outputs: tuple[tuple[Slot, int], ...] = ()  # the access that a change of each slot implies
+    # Each slot that the step may change, with the access to record if it does.
+    outputs: tuple[tuple[Slot, int], ...] = ()
 
 
 class AccessTable:
-    """A cache of the accesses that one step makes before its handler runs.
+    """A cache of the slot accesses that one step makes before its handler runs.
 
-    The key is the values of the *gates*, the slots that can disable the step so early: its budget,
-    its input channel, and the slot from which `selector` computes which slots it may use. A `row`
-    is a state given by ids into `values`.
+    They depend only on the *gates*, which are up to three slots: the step's budget, its input
+    channel, and the slot that `selector` reads. `selector` computes which slots the step may use. A
+    `row` is a state, given as indices into `values`.
     """
 
     def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:

@@ -116,7 +116,7 @@ class ReductionAttempt:
 
 
 def is_decided(full: MemoizedSearch, result: Exploration) -> bool:
-    """Return whether `result` is complete, or has traces that would end the search `full`."""
+    """Return whether `result` is complete, or has traces at which `full` would stop early."""
     return result.complete or (full.first and is_outcome_decided(full.model, result.paths))
 
 
@@ -149,7 +149,10 @@ def finish_reduced(
 
 
 def stubborn_sets(full: MemoizedSearch) -> StubbornSets:
-    """Return an empty record of dependencies, for the properties that are still undecided."""
+    """Return a new `StubbornSets`, which selects the steps that a reduced search explores.
+
+    It ignores the properties that are already decided.
+    """
     undecided = [prop for prop in full.model.properties if prop.name not in full.counterexamples]
     predicates = [p for prop in undecided if prop.kind in PER_STATE_KINDS for p in prop.predicates]
     return StubbornSets(full.model, full.values, predicates)

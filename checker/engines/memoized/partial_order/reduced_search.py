@@ -21,7 +21,7 @@ from roamcheck.nodes.violation import Violation
 
 from .stubborn import StubbornSets
 
-# A pass gives up after this many states that skip none of their steps.
+# A pass gives up after this many states in which no step could be postponed.
 MAX_UNREDUCED_STATES = 10_000
 MAX_FULL_PASSES = 4  # all passes together may visit about this many times `max_states`
 
@@ -64,9 +64,8 @@ class ReducedSearch(ReferenceSearch):
     def successors(self, i: int) -> Iterator[tuple[int, Row]]:
         """Yield (step, successor) for each step in a stubborn set of state i.
 
-        If that set leads only to expanded states, it may close a cycle on which some step is
-        postponed forever. So all enabled steps are yielded instead (the cycle proviso). Every state
-        then leads, through increasing ids, to a state that postpones nothing.
+        If the set leads only to states that are already expanded, yield all enabled steps instead.
+        Otherwise a step could be postponed forever along a cycle. This is the cycle proviso.
         """
         row = self.states[i]
         try:

@@ -59,8 +59,8 @@ class StubbornSets:
         self.version += self.visibility.learn_reads(row)
         result = []
         for step, table in enumerate(self.tables):
-            # `mask` has the step's inputs. `outputs` pairs each slot with the access that a change
-            # of it implies.
+            # `mask` holds the accesses to the step's inputs. `outputs` lists the slots that the
+            # step may change, each with the access to record if it does.
             mask, outputs = table.look_up(row)
             if (after := successors.get(step)) is not None:
                 for slot, change in outputs:
@@ -77,10 +77,10 @@ class StubbornSets:
         return result
 
     def closure(self, seed: int, accesses: Sequence[int], tried: int) -> int:
-        """Return the stubborn set that grows from `seed`, or 0 if it includes a seed in `tried`.
+        """Return the stubborn set that grows from the step `seed`, as a bit mask.
 
-        Such a set contains that earlier seed's whole set, and so cannot be smaller. `accesses`
-        gives each step's accesses in the current state.
+        Return 0 if the set reaches an earlier seed in `tried`, since it cannot then be smaller than
+        that seed's set. `accesses` gives each step's accesses in the current state.
         """
         members = pending = 1 << seed
         while pending:

@@ -1,11 +1,11 @@
 """Provide `acyclic`, the property that routing has no loops: next hops never form a cycle.
 
-The property is an ordinary function of the network's state, `net`, so search engines need nothing
-special for it. The prover and a trace's web page get the user's `next_hop` from `acyclic_parts`.
+The user supplies `next_hop`, a function that says where a node forwards to. The property is an
+ordinary function of the network's state, so search engines need nothing special for it.
 
-A `next_hop` that never returns a hop would pass trivially. So the checker gives the property a
-callback, `on_hop`, and warns if it is never called. A hidden reachability goal could detect the
-same, but would call `next_hop` twice for each node.
+A `next_hop` that never returns a hop would pass trivially. So the property calls `on_hop` when it
+sees a hop, and the checker warns if that never happens. A separate test for this would double the
+calls of `next_hop`.
 """
 
 from __future__ import annotations
@@ -122,10 +122,10 @@ class Routes:
 
 
 def hop_recorder(func: Any, routes: Routes) -> Callable[[Any], bool]:
-    """Return a property that always holds, and writes the next hops that `func` sees to `routes`.
+    """Return a dummy property that records each node's next hops in `routes`, for drawing.
 
-    If `func` needs a destination and `routes` has none, the first destination with a loop is
-    chosen. Without a loop, the destination to which most nodes have a route is chosen.
+    `func` is a property made by `acyclic`. If a destination is needed and `routes` has none, prefer
+    one with a loop, or else the one that most nodes have a route to.
     """
     next_hop, _ = func.acyclic_parts
 

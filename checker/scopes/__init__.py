@@ -1,6 +1,7 @@
-"""Check all networks of a small size exhaustively. The networks of one size are a *scope*.
+"""Check a protocol exhaustively on all networks of one small size, which are called a *scope*.
 
-The environment may make any number of moves, such as link changes, but only a few at a time.
-`networks/` checks a user's protocol, and `checker/papers/scopes/` the bundled ones. Both use
-`verdict.py` and `ladder.py`.
+Events such as link changes may happen any number of times, but only a few may overlap.
+
+`networks/` checks a user's protocol, and `checker/papers/scopes/` checks the bundled protocols.
+They share `verdict.py` and `ladder.py`.
 """

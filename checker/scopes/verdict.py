@@ -19,7 +19,7 @@ from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown, Verdict
 from roamcheck.nodes.errors import UsageError
 
-STORED_NAME = "closure"  # the name of a check of scopes in JSON, digests and saved findings
+STORED_NAME = "closure"  # What JSON, digests and saved findings call this kind of check.
 DEFAULT_CONCURRENT_MOVES = 2
 MAX_OVERLAP = 16
 

@@ -30,7 +30,7 @@ def gc_disabled(*, may_collect: bool = True) -> Iterator[None]:
 
 
 def collect_rarely() -> None:
-    """Make collections rare, for a command that exits after its searches and need not free them."""
+    """Make garbage collections rare. This suits a command that exits after its searches."""
     gc.set_threshold(COMMAND_THRESHOLD)
     atexit.register(gc.freeze)  # so that the collection at exit skips the tables
 

@@ -1,7 +1,8 @@
-"""Installation instructions for the optional dependencies.
+"""Tell the user how to install an optional dependency (an *extra*).
 
-roamcheck is not on PyPI, where anyone could publish under its name. So a hint names the source that
-the installer recorded in `direct_url.json` (PEP 610), or else the extra's own packages.
+roamcheck is not on PyPI, so `pip install roamcheck` could fetch a stranger's package. A hint
+therefore names the place that roamcheck was installed from (`direct_url.json`, PEP 610). Failing
+that, it lists the extra's own packages.
 """
 
 from __future__ import annotations

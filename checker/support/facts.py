@@ -11,9 +11,8 @@ from typing import Any, Self
 class Fact(str):
     """A labelled row of the final summary.
 
-    Its string value is a self-contained line, which HTML pages show and sweeps store. A plain
-    string may stand for a fact. It then counts as a note that qualifies the verdict, so that
-    nothing unclassified is hidden.
+    As a string, it is a line that makes sense alone. HTML pages and stored results use that line. A
+    plain `str` is accepted in place of a `Fact`, and is always shown, as a note.
 
     Attributes:
         label: One or two words, such as "assumes".
@@ -57,7 +56,7 @@ def labelled(label: str, line: str) -> Fact:
 
 
 def listing(label: str, *phrases: str) -> Fact:
-    """Return a fact that joins the phrases, and keeps them for a sweep to compare one by one."""
+    """Return a fact that joins the phrases. It also keeps each phrase, so runs can be compared."""
     fact = Fact(label, "; ".join(phrases))
     fact.phrases = phrases
     return fact

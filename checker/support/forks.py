@@ -1,4 +1,4 @@
-"""Call a function in a forked process, and tell how that process has died if it does."""
+"""Call a function in a forked process. If that process dies, report how."""
 
 from __future__ import annotations
 
@@ -220,7 +220,7 @@ def may_fork_unasked() -> bool:
 
 
 def unasked_workers() -> int:
-    """Return how many processes a command without `--workers` uses after SECONDS_BEFORE_WORKERS."""
+    """Return the default number of processes, for a search that outlasts SECONDS_BEFORE_WORKERS."""
     if not may_fork_unasked():
         return 1
     fitting = available() / max(1, WORKER_GROWTH * peak_resident())

@@ -1,7 +1,7 @@
 """Choose which blocks of a list to try deleting, to shrink a counterexample by delta debugging.
 
-A *miss* is a deletion that is not kept. A *burst* is many items of one kind, such as the 256 events
-that overflow a counter.
+A deletion is a *miss* if it has to be undone. A *burst* is many items of one kind, such as the 256
+events that overflow a counter.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from typing import TypeVar
 MAX_MISSES = 3
 MIN_REPEATS = 12  # this many items of one kind make a burst; a race needs fewer moves in all
 ALIKE_MISSES = 2
-# If a run has a burst, each step costs this many units of the budget for shrinking. A burst cannot
-# be made short, so attempts to shrink it would use up any budget.
+# Steps cost this many times more of the shrinking budget if the run has a burst. Shrinking then
+# gives up sooner, since a burst cannot be made short.
 BURST_COST = 4
 T = TypeVar("T")
 
@@ -49,11 +49,11 @@ def repeated(kinds: Iterable[Hashable]) -> set[Hashable]:
 def distinct_blocks(
     current: Callable[[], Sequence[T]], kind_of: Callable[[T], Hashable]
 ) -> Iterator[Sequence[T]]:
-    """Yield what `blocks` yields, but skip a block of a burst after several misses on similar ones.
+    """Yield blocks to delete, like `blocks`, but skip those that resemble recent misses.
 
-    If 256 events overflow a counter, it does not matter which is dropped. But a block with an item
-    from outside the bursts resets the count of misses: the events before a client leaves may be
-    needless, and those after it needed.
+    If 256 equal events overflow a counter, there is no point in trying to delete each. The misses
+    are forgotten at an item outside the bursts, such as a client leaving: the events before it may
+    be needless, even if those after it are needed.
     """
     misses = Counter[Hashable]()
     length = None

@@ -1,6 +1,6 @@
-"""Find the seed of this process's string hashes, which decides the order of a set of strings.
+"""Find this process's hash seed (PYTHONHASHSEED), which decides the order of a set of strings.
 
-Every command imports this module before it may restart with a fixed seed, so keep it light.
+Keep this module quick to import. Every command loads it, and may then restart with a fixed seed.
 """
 
 import os

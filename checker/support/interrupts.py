@@ -45,7 +45,8 @@ def never() -> bool:
 
 class ThreadState(threading.local):
     time_limit: PolledLimit | None = None  # of the work that this thread is doing
-    must_stop: Callable[[], bool] | None = None  # answers the polls while a failure is examined
+    # Decides whether `check_interrupt` raises while a failure is being shrunk or confirmed.
+    must_stop: Callable[[], bool] | None = None
     is_hurried: Callable[[], bool] = staticmethod(never)  # see `hurry_when`
     unfinished_shrinkings = 0
 
@@ -123,8 +124,8 @@ def _record_interrupt(signum: int, frame: FrameType | None) -> None:
     """Signal handler: record a first interrupt and start its grace period; raise on a second."""
     if THREAD.time_limit is not None:
         THREAD.time_limit.has_seen_signal = True
-    # The alarm that ends the grace period is meant for work that fails to poll. So do not raise for
-    # it while a failure is being confirmed.
+    # Ignore the grace period's alarm while a failure is being confirmed. The alarm is only for work
+    # that never calls `check_interrupt`.
     is_excused = signum not in STOP_SIGNALS and not is_interrupt_pending()
     if _pending.is_set() and not is_excused:
         _set_alarm(0)

@@ -12,8 +12,8 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.records import record
 
 ENGINES = ("tabled", "reference", "spark")
-# After this many steps, a random trace of asyncio programs need not number each step's outcome. A
-# replay then finds the outcome by the recorded state.
+# A step can have several outcomes. A random trace of asyncio programs must say which was taken only
+# for this many steps. For later steps, a replay picks the outcome that matches the recorded state.
 NUMBERED_STEPS = 60
 COMPARED_STATES = 20_000
 COMPARED_PROGRAM_STATES = 100  # a state of an asyncio program costs as much as 100 random steps
@@ -95,7 +95,7 @@ class EngineOptions:
         if self.deviations is not None:
             return
         needs_kernels = ["--engine spark"] if engine == "spark" else self.kernel_flags()
-        # --debug has other uses.
+        # `--debug` is useful without the compiled extension too.
         needs_kernels = [flag for flag in needs_kernels if flag != "--debug"]
         if needs_kernels and not native.is_built():
             raise UsageError(f"{needs_kernels[0]} is unavailable: {native.why_missing()}")

@@ -37,7 +37,7 @@ COLLECTION = Exception("stop")
 
 
 def is_called_by_model(frame: FrameType | None) -> bool:
-    """Return whether the model's code is the nearest caller, apart from the standard library."""
+    """Return whether the caller is the model's code. Frames of the standard library are skipped."""
     while frame is not None:
         module = str(frame.f_globals.get("__name__"))
         if module in ("bdb", "pdb"):  # a breakpoint needs its prompt
@@ -97,7 +97,7 @@ def write_bytes(original: Callable[[bytes], int], data: bytes) -> int:
 def flush(original: Callable[[], None]) -> None:
     """Flush the stream, unless the caller is the model.
 
-    That flush would write the checker's buffered text, which would then be hidden as model output.
+    If the model flushed, the checker's buffered text would be mistaken for model output and hidden.
     """
     if receiver() is None:
         original()

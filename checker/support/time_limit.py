@@ -28,10 +28,12 @@ from .options import require_seconds
 
 T = TypeVar("T")
 SECONDS_TO_POLL = 2.0  # from the deadline until the first forced stop
-OVERTIME_TO_POLL = 0.5  # the same delay in `run_in_overtime`, which has no result to lose
+# Seconds from the deadline to a forced stop in `run_in_overtime`, which has no result to lose.
+OVERTIME_TO_POLL = 0.5
 WATCH_INTERVAL = 0.1  # seconds
 MIN_SECONDS_LEFT = 1e-9  # a sampling search rejects a time limit of 0
-# Packages that may catch a forced stop. `contextlib` does so for roamcheck's own `suppress`.
+# These packages may catch the forced KeyboardInterrupt without spoiling the results. `contextlib`
+# is listed because roamcheck uses `suppress`.
 OWN_CATCHERS = ("roamcheck", "contextlib")
 
 if hasattr(os, "register_at_fork"):  # a worker process is stopped by its parent

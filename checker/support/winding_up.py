@@ -44,9 +44,9 @@ def must_hurry() -> bool:
 
 @contextmanager
 def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
-    """Return a context for shortening a failing run, which a stop ends without an exception.
+    """Return a context for shortening a failing run. Ctrl-C or a time limit ends it quietly.
 
-    The stop must wait while `is_too_large()` says that the best run is too large to confirm.
+    But shrinking goes on while `is_too_large()` is true, since that run is too large to replay.
     """
     must_hurry()  # this call tells a `StopRelay` that a failure has been found
     earliest = monotonic() + MIN_SHRINKING_SECONDS
@@ -54,8 +54,8 @@ def shrinking(is_too_large: Callable[[], bool] = never) -> Iterator[None]:
         with _polling(lambda: must_hurry() and monotonic() >= earliest and not is_too_large()):
             yield
     except KeyboardInterrupt:
-        # Re-raise unless the interrupt is a pending stop, which a later poll raises again, and the
-        # run is small enough to confirm.
+        # Swallow the interrupt only if the run is small enough to replay and a stop is pending. A
+        # later `check_interrupt` raises that stop again.
         if is_too_large() or not must_hurry():
             raise
         note_unfinished()
@@ -96,10 +96,10 @@ class StopRelay(PolledLimit):
         return bool(self.flags[self.HURRY])
 
     def in_child(self, ends_search: bool = False) -> AbstractContextManager[None]:
-        """Return the context for a child's work, in which the parent's stop ends any shrinking.
+        """Return a context in which a child process stops shrinking once its parent is stopped.
 
-        The child ignores signals, which a terminal sends to the whole process group. With
-        `ends_search`, a stop also interrupts the search that would go on after a failure.
+        The child ignores signals, since a terminal sends them to the whole process group. With
+        `ends_search`, the child also stops searching for further failures.
         """
 
         def is_hurried() -> bool:  # only a shrinker asks
@@ -111,15 +111,16 @@ class StopRelay(PolledLimit):
                 signal.signal(number, signal.SIG_IGN)
             THREAD.time_limit = self if ends_search else None
         if ends_search:
-            # Drop the hook inherited from `awaiting`, whose polls would signal a failure.
+            # Drop the parent's `must_stop` from `awaiting`. In a child, it would falsely flag a
+            # failure.
             THREAD.must_stop = None
         return hurry_when(is_hurried)
 
     def awaiting(self, has_failure: bool = False) -> AbstractContextManager[None]:
-        """Return the context in which the parent waits for its children.
+        """Return a context in which the parent waits for its child processes.
 
-        In it, each poll passes a stop on to them, and raises only if there is no failure to wait
-        for.
+        Inside it, `check_interrupt` passes a stop on to the children. If a failure has been found,
+        the parent keeps waiting. Otherwise the call raises.
         """
 
         def must_stop() -> bool:

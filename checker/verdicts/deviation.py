@@ -1,9 +1,8 @@
 """Describe what went wrong in a counterexample, such as a late message or a crash.
 
 In the *natural run* of a model, nothing is late and nothing fails. A *deviation* is one departure
-from that run. The search of `check --deviations` knows which deviations it made, but the steps
-alone do not show them. So they are stored with the counterexample, its trace and the trace's file.
-They only explain: no verdict depends on them.
+from that run. A trace's steps do not show which of them were deviations, so `check --deviations`
+stores that with the trace. It only helps the reader: no verdict depends on it.
 """
 
 from __future__ import annotations

@@ -28,7 +28,9 @@ class UserCodeError(ModelError):
 
 
 class Cause(NamedTuple):
-    """An exception that a program caught before it exited, and the user's innermost line for it."""
+    """An exception that a program caught before it exited, and where in the user's code it
+    arose.
+    """
 
     summary: str
     function: str

@@ -1,15 +1,14 @@
 """Collect the counterexamples of one check, so that none is lost when its search restarts.
 
-A check may run many searches: it switches engines, tries a reduction, or starts again on a rebuilt
-model. A later search may miss a path that an earlier search found. A limit, an error or Ctrl-C may
-stop it first, or a reduction may postpone the path's steps.
+A check may search several times, as with another engine or a rebuilt model. A later search may miss
+an earlier counterexample, for example because a limit stops it first.
 
-So every search calls `record` with each counterexample, and with each *witness*, a path that
-reaches a goal. The check adds these paths to its result. A path counts only if it replays on the
-latest model, because a rebuild may have refuted an assumption that the path relied on.
+So every search passes its counterexamples to `record`, and also its paths to reachability goals.
+The check adds a path to its result only if the path still replays on the latest model. An earlier
+model may have made a wrong assumption.
 
-A search also calls `publish` whenever it pauses between steps. The check then shows new violations
-without waiting for the result; see `checker/core/results/early.py`.
+A search also calls `publish` between steps, so that the user sees violations before the search ends
+(`checker/core/results/early.py`).
 """
 
 from __future__ import annotations
@@ -53,9 +52,9 @@ class RecordedPath:
         steps = tuple(indices.get((step.action, step.arguments), -1) for step in old_steps)
         if -1 in steps or self.path.initial >= len(model.initial_states):
             return None
-        # The path stays the shortest only if the state layout is unchanged, since such a rebuild
-        # just adds steps that were disabled so far. A new layout may separate merged states, and so
-        # reveal a shorter path.
+        # A rebuild with the same state layout only adds steps that were disabled so far, so the
+        # path stays the shortest. A new layout may separate merged states and reveal a shorter
+        # path.
         is_shortest = self.is_shortest and model.layout is self.model.layout
         path = replace(self.path, steps=steps)
         return replace(self, path=path, model=model, is_shortest=is_shortest)

@@ -1,7 +1,7 @@
-"""Decide which warnings keep a run from passing under `--strict`, unless `--accept` lists them.
+"""Decide which warnings fail a run under `--strict`. The user can excuse some with `--accept`.
 
-Every kind of result uses `Gate` for this, and so do the stored results of a batch of runs (a
-sweep). The command line, the Python API, pytest and reports therefore all give the same answer.
+The command line, the Python API, pytest and reports on stored results all ask `Gate`, so they give
+the same answer.
 """
 
 from __future__ import annotations
@@ -154,9 +154,8 @@ class Gate:
     ) -> list[str]:
         """Return the rows about these warnings for the summary that ends the output.
 
-        `has_passed` says whether the run passes apart from its warnings. Only then are unused
-        `accept` entries reported, since a search that failed or stopped may not have reached their
-        warnings.
+        `has_passed` says whether the run passes apart from its warnings. Unused `accept` entries
+        are reported only then, since a search that ends early may miss warnings.
         """
         facts = [*self.assumptions(warnings), *self.warning_facts(warnings)]
         if has_passed:

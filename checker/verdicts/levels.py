@@ -1,4 +1,4 @@
-"""Report how much `check --deviations` has covered, in executions, since it stores no states.
+"""Report how many executions `check --deviations` has covered. That search stores no states.
 
 A *deviation* is one thing that goes wrong, such as a late message or a crash. *Level* K consists of
 the executions with exactly K deviations.
@@ -23,7 +23,7 @@ class Levels:
     completed: int | None  # the highest level that is complete, as are all below it
     executions: tuple[int, ...]  # the number of executions at each level
     endings: Mapping[str, int]  # how many executions ended in each way
-    calm_count: int  # how many executions were stopped because only endless loops were left
+    calm_count: int  # How many executions were cut off once only repeating timers were left.
     calm_bound: str  # a text that says where an execution is cut off if it never becomes quiescent
     # The intervals (start and end, in seconds) in which an execution's first deviation was tried.
     # None if every execution ends by itself.

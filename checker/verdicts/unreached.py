@@ -63,9 +63,10 @@ class Unreached:
 
 
 class PassableLimit(Unreached):
-    """A limit in the user's code that no state came near, but that random runs could exceed.
+    """A limit in the user's code, such as a window size, that random runs could test.
 
-    It is small enough for `hunt` to pass it by repeating a move, if the model's bounds allow.
+    This search never came near it. But `hunt` can exceed it by repeating one event, if the model's
+    bounds allow.
     """
 
     __slots__ = ()
@@ -105,8 +106,7 @@ class MissedRange(NamedTuple):
 def missed_by_both(ours: Sequence[MissedRange], theirs: Sequence[MissedRange]) -> list[MissedRange]:
     """Return the ranges of lines that are in both lists.
 
-    Each takes its function name from the inner of the two ranges, which may be in a nested
-    function.
+    If two overlapping ranges name different functions, the inner function's name is kept.
     """
     return [
         max(a, b, key=lambda each: (each.first, each.is_whole))._replace(last=min(a.last, b.last))

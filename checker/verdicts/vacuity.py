@@ -1,8 +1,8 @@
 """Find properties that hold *vacuously*, that is, only because nothing put them to the test.
 
-A property's *premise* is the condition under which it demands anything: in "every request gets a
-reply", that there is a request. For each premise, the model gets an auxiliary property that is
-violated wherever the premise is met. If the auxiliary property holds, the original holds vacuously.
+"Every request gets a reply" holds vacuously if no request is ever made. "There is a request" is its
+*premise*. To detect this, the model gets an auxiliary property that says "the premise is never
+met". If the auxiliary property holds, the original holds vacuously.
 """
 
 from __future__ import annotations

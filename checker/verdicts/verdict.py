@@ -178,12 +178,12 @@ class Counts:
     # Enabled steps, summed over all states. Includes self-loops and parallel edges.
     transitions: int
     depth: int  # steps to the farthest state
-    quiescent: int  # states whose slots are all idle
-    # The cycles in which some part of the state, such as a channel, always has work but is never
-    # served. They count only once the budget of moves and faults is spent.
+    quiescent: int  # states in which no node or channel has work pending
+    # The number of cycles that for ever neglect some pending work, such as a message in a channel.
+    # Only cycles after the last allowed move or fault are counted.
     unfair_cycles: int = 0
-    # Fair cycles in which the environment can never move, since its remaining moves wait for a
-    # quiescent state.
+    # The number of fair cycles that block the remaining moves, such as link changes. Those moves
+    # wait for a quiescent state, which never comes.
     waiting_cycles: int = 0
 
 
@@ -347,10 +347,10 @@ class StepFailed(Exception):
 
 
 def is_outcome_decided(model: Model, traced: Container[str]) -> bool:
-    """Return whether the traces of the properties in `traced` already decide the whole check.
+    """Return whether the check's outcome is known, so that a search with `first` can stop.
 
-    One violation of a required property decides it. Traces that reach goals decide it only if every
-    required property is traced. A search with the option `first` stops then, in every engine.
+    `traced` names the properties that have a trace. The outcome is known once a required property
+    is violated. It is also known if all required properties are goals and have been reached.
     """
     required = [prop for prop in model.properties if prop.required]
     kinds = [prop.kind for prop in required if prop.name in traced]

@@ -1,13 +1,12 @@
 """Let a search engine, which needs immutable states, run the user's mutable `Node` classes.
 
-Such a *class node* changes itself in place, but an engine must store and compare states. So a node
-is stored *frozen*, as an immutable copy (`nodes/objects/`). For each distinct node state and input,
-the copy is *thawed* into a real object, and its handler runs under purity checks (`calls.py`). The
-result is frozen again and memoized (`table.py`). Freezing is slow, but there are far fewer states
-of one node than of the whole network.
+A node is stored as an immutable copy (`nodes/objects/`). To run a handler, the copy is turned back
+into a real object (`calls.py`). The changed object is then copied again, and the result is memoized
+(`table.py`). Copying is slow, but one node has far fewer states than the whole network, so most
+results are reused.
 
-`merging.py` wraps the results as the *snapshots* that the engine sees, and `lowering.py` puts those
-into a `Network`. `packets.py` copies messages, and `views.py` shows nodes to properties.
+`merging.py` wraps the copies for the engine, and `lowering.py` puts them into a `Network`.
+`packets.py` copies messages, and `views.py` shows nodes to properties.
 
 Outside a search, each node is one ordinary object: see `live.py`, `savepoint.py` and `running.py`.
 """

@@ -46,8 +46,8 @@ def all_choices(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
                 f" among fewer options, and {SORT_OR_LIST}"
             )
-    # Deferring for only some results of `choose` is fine, since the others still let the event
-    # happen. But if one set order defers for every result, the event could be blocked for ever.
+    # Refuse a handler that always returns LATER under some order of a set, since its event could be
+    # blocked for ever. Returning LATER for only some results of `choose` is fine.
     if len({run.defers for run in runs}) > 1 and may_block(runs):
         raise order_error(call, "which decides whether it returns LATER")
     return results

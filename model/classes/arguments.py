@@ -1,12 +1,11 @@
 """Warn if a node changes a constructor argument, since the change reaches only its own copy.
 
-Each node gets a copy of its arguments, as a separate process would. In plain Python, a change would
-be seen by everyone who holds the object, and the user's model may rely on that. A restart also gets
-a fresh copy, although the argument may stand for a disk. This is only a warning, because the
-argument may be mere configuration, such as a list of peers.
+Each node gets a copy of its arguments, as a separate process would. A user may expect otherwise:
+that two nodes share one list, or that a dict acts as a disk and survives a restart. This is only a
+warning, because the argument may be mere configuration.
 
-Stored node states do not keep the identity of objects. So each state remembers the *paths*, such as
-`.peers`, at which the node holds its copies. A `Watch` detects a change in one object.
+Stored node states lose the identity of objects. So each state remembers where the node keeps its
+copies, as *paths* such as `.peers`. A `Watch` detects a change in one object.
 """
 
 from __future__ import annotations
@@ -49,8 +48,8 @@ Copies = list[tuple[Watch, str]]  # each copy's watch, with the warning to give 
 class SharedArguments:
     """A record of which nodes and properties share the mutable constructor arguments of a network.
 
-    Objects that the handlers' code names, such as globals, are left to `guards`. Nodes hold those
-    objects by reference, and not as copies.
+    Objects that a handler also reaches directly, such as globals, are not copied. `guards` detects
+    changes to those objects.
     """
 
     def __init__(self, network: Network, guards: Guards) -> None:
@@ -106,9 +105,9 @@ class SharedArguments:
 class ArgumentGuard:
     """Watches one node's copies of its constructor arguments while a handler runs.
 
-    `arguments` has the paths of the copies within the constructor's arguments. `anywhere` has every
-    path at which the node has ever held a copy. `anywhere` is the fallback if a state's own paths
-    are unknown, as on a Spark executor.
+    `arguments` says where the watched objects are within the constructor's arguments. `anywhere`
+    lists every place where the node has ever kept a copy. It is used if a state's own paths are
+    unknown, as on a Spark executor.
     """
 
     def __init__(self, owner: SharedArguments, kind: type[Node], arguments: Paths) -> None:

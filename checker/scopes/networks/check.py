@@ -149,10 +149,10 @@ def with_details(stats: ScopesStats, results: Sequence[Result], total: str) -> S
 
 
 def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> PropertyResult:
-    """Return a property's verdict over all graphs.
+    """Combine a property's verdicts on all graphs into one.
 
-    A trace on one graph decides it. Otherwise it holds only if it holds on all graphs, and is
-    vacuous only if it is vacuous on all.
+    A trace on any graph decides the verdict. Otherwise "holds" must be true of every graph, and so
+    must "vacuous".
     """
     if name in search.traces:
         return search.traces[name].result[name]
@@ -168,9 +168,10 @@ def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> Property
 
 
 def common_warnings(results: Sequence[Result], is_complete: bool) -> Iterator[CodedWarning]:
-    """Yield the groups' warnings, but an `UNEXERCISED` one only if all groups have it.
+    """Yield the warnings of the groups' searches.
 
-    For example, a move that cuts a link is always unused on a graph without links.
+    A warning that something never happened (`UNEXERCISED`) is kept only if every group has it. For
+    example, no link is ever cut on a graph without links.
     """
     for result in results:
         for warning in result.warnings:

@@ -1,8 +1,8 @@
 """Replay a counterexample on a single graph, so that the stored trace needs only that graph.
 
-The counterexample comes from a search of all graphs of one size, a *scope*. A scope refills its
-budget of concurrent moves by `RENEW` steps, which the replay drops. All other steps exist in the
-ordinary network, since a scope only leaves out executions.
+The counterexample comes from a search of all graphs of one size, a *scope*. That search lets only a
+few moves (such as link changes) overlap, and has extra `RENEW` steps that allow the next few. The
+replay drops the `RENEW` steps. Every other step also exists in the ordinary network.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 
 MAX_SHRUNK_STEPS = 60  # longer traces are not shrunk, since each attempt replays every step
-TURNS = 3  # repetitions of a cycle: one starts a timer, and a later one refreshes it
+TURNS = 3  # How often to repeat a cycle. One pass starts a timer, and a later pass restarts it.
 
 
 class GraphTrace(NamedTuple):
@@ -114,8 +114,8 @@ def path_like(found: Trace, model: Model) -> Counterexample | None:
 def shrunk(builder: ModelBuilder, model: Model, name: str, path: Counterexample) -> Counterexample:
     """Return `path` without the needless timeouts before its cycle.
 
-    The scope's search renumbers counters, and sees a cycle only when a renumbered state repeats. It
-    may have needed these timeouts just to move the counters far enough apart.
+    The search renumbers counters, and finds a cycle only when a renumbered state repeats. Some
+    timeouts may have served only to move the counters far enough apart for that.
     """
     if (loop := path.loop) is None or path.length > MAX_SHRUNK_STEPS:
         return path
@@ -131,11 +131,10 @@ def shrunk(builder: ModelBuilder, model: Model, name: str, path: Counterexample)
 
 
 def refreshed_timers(trace: Trace) -> frozenset[str]:
-    """Return the timers that fire in the trace's cycle, although its messages would restart them.
+    """Return the timers that expire in the trace's cycle only because the model has no time.
 
-    In a model without time, a route may expire between any two updates, and so never settle. To
-    tell such a timer from a periodic one, repeat the cycle without firing it, and count its
-    restarts.
+    For example, a route's timer may expire between any two updates, although each update restarts
+    it. To find such timers, repeat the cycle without firing the timer, and count its restarts.
     """
     if trace.loop_start is None or model_tick(trace.model) is not None:
         return frozenset()

@@ -1,9 +1,9 @@
 """List all graphs of one size, and group those that can share one exhaustive search.
 
-If links come and go, each graph leads to the states of all others, so separate searches would
-repeat the same work. But the user's function that builds the network may store its graph anywhere:
-in a move, a closure or a global. So graphs are grouped only if their networks are seen to differ
-only in nodes and links. Keeping graphs apart is always sound, and only costs time.
+If links come and go, one graph can turn into any other, so separate searches would repeat the same
+work. But the user's code may remember the initial graph, as in a closure or a global, and behave
+differently for each. So graphs share a search only if their networks are identical apart from nodes
+and links. Searching a graph separately is always sound, just slower.
 """
 
 from __future__ import annotations

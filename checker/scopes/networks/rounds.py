@@ -20,8 +20,9 @@ from roamcheck.checker.graphs.adjacency import Graph
 
 FIRST_LIMIT = 1_000  # states, which take about as long as compiling the model
 GROWTH = 16
-# A group may use this multiple of the states of the largest fully explored group. Graphs are sorted
-# by links, so the next is seldom much larger, and most finite models need only one round.
+# A group's search may use this many times the states of the largest finished search. Graphs are
+# sorted by their number of links, so the next search is seldom much larger. Most finite models thus
+# need only one round.
 HEADROOM = 8
 
 
@@ -56,7 +57,7 @@ class Rounds:
         return max(FIRST_LIMIT, GROWTH * self.waiting[0].limit, HEADROOM * self.largest_closed)
 
     def limit_below(self, most: int) -> int | None:
-        """Return the next group's state limit, or None if it is to get the full limit `most`."""
+        """Return the state limit for the next search. None means the full limit, `most`."""
         # Stop using rounds once many states are wasted. If every graph has infinitely many states,
         # another round would only delay that report.
         is_hopeless = self.wasted > NetworkSystem.default_max_states and not self.is_in_first_round

@@ -1,8 +1,9 @@
 """Add exhaustive checks of small graphs to a *hunt*, the random testing of a user's model.
 
-A *scope* is all graphs of one size, and the *ladder* checks ever larger scopes. A hunt promises to
-use connected graphs, so these scopes start from connected graphs only. It also obeys the model's
-limit on moves, `at_most`, so a failure that needs more moves is only a warning.
+A *scope* is all graphs of one size, and the *ladder* checks ever larger scopes.
+
+The checks keep two rules of a hunt. They start only from connected graphs. And the model's
+`at_most` limits the moves, such as link changes: a failure that needs more moves is only a warning.
 """
 
 from __future__ import annotations

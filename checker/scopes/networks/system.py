@@ -41,7 +41,8 @@ MAX_NODES = 5  # five nodes have 1,024 graphs; six have 32,768
 @dataclass(frozen=True, slots=True)
 class GraphScope:
     nodes: int
-    overlap: int | None  # the most moves between two idle states; None leaves that to the model
+    # The most moves before the network must finish its pending work. None: the model decides.
+    overlap: int | None
     starts_connected: bool = False
     keeps_bounds: bool = False  # whether the model counts its own moves; see `paces_itself`
     moves: int | None = None  # the most moves in total, in place of the model's `at_most`

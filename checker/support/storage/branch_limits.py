@@ -1,8 +1,8 @@
-"""Convert `Learned` to and from its stored form, a mapping from phrases to numbers.
+"""Save and load what a search has found out about a model (`Learned`).
 
-`Learned` is what a search has found out about a model, such as how many outcomes an action can
-have. A checkpoint stores all of it as "branch limits". A trace stores only `runtime_settings`, as
-"clocks", since the first such settings were clocks.
+An example is how many outcomes an action can have. The stored form maps phrases to numbers. A
+checkpoint stores the whole mapping, under the name "branch limits". A trace stores only the part
+`runtime_settings`, under the historical name "clocks".
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from typing import Any, cast
 
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned, SettingKey
 
-# The key under which each field is stored. Fields with their default value are omitted, so for a
-# flag the key's presence is enough.
+# The stored key for each field of `Learned`. A field with its default value is omitted, so a flag
+# is true if its key is present.
 KEYS = {
     "distinct_messages": "distinct messages on an unordered channel",
     "parallel_connections": "live connections between two nodes",

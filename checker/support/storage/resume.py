@@ -83,7 +83,7 @@ def require_resumable(
 
 
 def _archive(folder: Path, files: Sequence[str]) -> Path:
-    """Move `files` to the first numbered subfolder that has none of them, and return it.
+    """Move `files` to a numbered subfolder, without overwriting any, and return that subfolder.
 
     The manifest moves last, so the next attempt completes an interrupted move.
     """

@@ -55,10 +55,10 @@ def scratch() -> Iterator[Path]:
 
 @contextmanager
 def exclusive(folder: Path) -> Iterator[None]:
-    """Create the folder and keep other runs out of it. Raises FileError if it is in use.
+    """Create the folder and lock it against other runs. Raises FileError if it is in use.
 
-    Without a lock the work goes ahead: some file systems have none, and a folder that cannot be
-    created is reported by the code that writes to it.
+    Other errors are ignored. Some file systems have no locks, and a missing folder is reported
+    later, on the first write.
     """
     handle = None
     try:

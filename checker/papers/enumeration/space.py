@@ -284,11 +284,11 @@ def stabiliser(candidate: Candidate, rooted: bool) -> tuple[Renaming, ...] | Non
 
 
 def is_canonical(candidate: Candidate, symmetries: tuple[Renaming, ...]) -> bool:
-    """Return whether no renaming in `symmetries` makes the moves, or the order between them,
-    lexicographically smaller.
+    """Return whether the candidate is lexicographically least among its renamings by `symmetries`.
 
-    Each renaming preserves the placement of clients and events. `candidate.before` holds the order
-    as (earlier, later) pairs, in which publications are numbered after the moves.
+    These renamings leave clients and events in place, so only the moves and their order are
+    compared. `candidate.before` holds the order as (earlier, later) pairs. Publications are
+    numbered after the moves.
     """
     moves = range(len(candidate.moves))
     order = sorted(candidate.before)

@@ -62,8 +62,7 @@ PATTERNS = (
 FULL_WIDTH_SHARE = 0.7
 # A burst with more repetitions than this has only one kind of move and the fewest nodes, for speed.
 LONG_BURST = 66
-# A run may add another burst only while its count of moves and the burst's length are both below
-# this.
+# A run adds another burst only if both the run so far and the new burst are shorter than this.
 ENOUGH_MOVES = 50
 RACES = ((), (), ("link-down",), ("client-move",), ("any",), ("any",) * 4)
 # Every event of a burst matches this filter, so that each one lengthens a subscriber's queue.
@@ -193,7 +192,7 @@ class BurstDriver(ScenarioDriver):
                     self.take(("detach", s, ""))
             case "cut" if "link-down" in self.kinds and "merge" in self.kinds:
                 self.attempt("link-down")
-            case "busy":  # stall the subscriber's broker; for filter changes, another
+            case "busy":  # stall the subscriber's broker, or another broker if filters change
                 others = [b for b in self.brokers if b != home] or [home]
                 self.deaf = home if self.pick(pattern.kinds) == "publish" else self.pick(others)
             case "slow":

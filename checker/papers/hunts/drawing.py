@@ -39,9 +39,9 @@ HANDSHAKE_PROGRESS = (
     0.8  # the probability that `flap` tries another delivery before it cuts the link
 )
 MOVE_ATTEMPTS = 12  # the number of tries to draw a move, since a drawn move may be disabled
-# A fault that is due is tried before each step, with a probability between these bounds. With 0 or
-# 1, some schedules could never occur. The lowest lets a fault strike at the end of a long flood of
-# messages. The highest lets faults hit both a message and its retransmissions.
+# The bounds on the probability of injecting a due fault before a step. With 0 or 1, some schedules
+# could never occur. A low probability lets a fault strike late in a flood of messages. A high one
+# lets faults hit both a message and its retransmissions.
 LEAST_FAULT_CHANCE = 0.03
 MOST_FAULT_CHANCE = 0.6
 FAULT_CHANCE_PER_WEIGHT = 0.2

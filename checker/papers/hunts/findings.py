@@ -271,9 +271,8 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
         best = tried
         return True
 
-    # A full burst has LENGTH moves, or twice as many if each move is undone again. A length in
-    # between means that the failure ended the burst early. Such a failure usually needs all the
-    # moves, so first try just one fewer.
+    # A complete burst has LENGTH or 2 * LENGTH moves. A length in between means that the failure
+    # ended the burst early. That failure usually needs every move, so first try one move fewer.
     is_cut_short = LENGTH < burst.length < 2 * LENGTH
     if is_cut_short and not fails(burst.length - 1):
         return replace(run, threshold=Threshold(burst.length, burst.length - 1))

@@ -1,13 +1,12 @@
-"""Make random test runs that are comparable between protocols: one seed gives all of them the same
-outside actions (*moves*) and races.
+"""Make random test runs in which different protocols face the same situations.
 
-A usual run picks each step at random from the pending ones, so one more message changes all that
-follows. Here time passes in *rounds*. A hash of the seed decides which links are slow in each
-round, and the other links deliver all that they held when the round began.
+One seed gives every protocol the same races and the same *moves*: outside actions, such as link
+failures. A usual run cannot do that. It picks each step at random, so one more message changes all
+that follows. Here time passes in *rounds*. In each round, the seed makes some links slow, and the
+other links deliver their waiting messages.
 
-A protocol that sends more is quiescent less often, and so would be checked less often. So the
-properties of quiescent states are checked only at *rests*: points at which the seed makes the run
-wait for quiescence.
+Some properties apply only when the network is quiescent, which is rarer if a protocol sends more.
+To be fair, they are checked only at pauses (*rests*) that the seed chooses.
 """
 
 from __future__ import annotations

@@ -27,9 +27,9 @@ from .plans import UNIFORM
 from .runs import BrokerRun, LongBurst, Placement, RunStep, Setup, is_move
 from .universe import FILTER_NAMES, PUBLISHERS
 
-# These kinds of move alternate with their reverse, such as subscribe and unsubscribe. A counter in
-# the variant may count only one of the two. So while the variant's fields keep changing, each
-# repeat makes both moves.
+# These kinds of move alternate with their reverse, as subscribe does with unsubscribe. The user's
+# counter may count only one direction. So a round trip counts as one repeat, as long as the user's
+# fields keep changing.
 ROUND_TRIPS = "subscribe", "client-move", "publisher-move", "migrate"
 
 

@@ -26,7 +26,8 @@ class Payloads:
         self.events = layout.rules.matching
         self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *layout.protocol.returns)}
         self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event
-        # Maps a message field to the fields from which its senders had learned of the events in it.
+        # Where events came from. If a node learns of an event from message field A and sends it on
+        # in field B, then `sources[B]` contains A.
         self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)
 
     def count(self, message: Any) -> int:

@@ -1,9 +1,9 @@
 """Find the lines, functions and size limits in a user's protocol code that random runs never reach.
 
-Tracing every line in every run would be slow, so a process stops tracing a line once it has run it.
-So a run cannot tell which lines it reached itself. It reports the lines that its process has not
-reached yet. The final result is the intersection of all reports, however the seeds are divided
-among processes. Most reports are equal, which a sweep across many machines needs.
+Tracing is slow, so each worker process stops tracing a line once that line has run. Each run then
+reports the lines that its process has still not reached. A line was never reached if every report
+lists it. This holds however the seeds are divided among processes. Most reports are equal, which a
+job spread over many machines relies on.
 """
 
 from __future__ import annotations

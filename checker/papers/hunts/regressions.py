@@ -1,12 +1,12 @@
 """Make a random run for `--regressions`, which reports only failures caused by a user's change.
 
-A failure that the unchanged protocol (the *base*) shares is *inherited*. It ends the run early, and
-may hide a regression. The published protocols fail in nearly every long run, so:
+A failure is *inherited* if the unchanged protocol (the *base*) has it too. It ends the run early,
+and may hide a regression. The published protocols fail in nearly every long run, so:
 
-* Code counts as tested only up to the run's last fully checked state (`JudgedPart`).
-* If the failure leaves the network intact, the run continues without the failed property. That can
-  reveal a regression, but adds no coverage.
-* A run with very many moves is repeated without races (`is_calm`), which the base usually survives.
+* The user's code counts as tested only up to the last point where all properties were checked.
+* If the failure leaves the network intact, the run goes on without checking the failed property.
+  That part can reveal a regression, but does not count as coverage.
+* A very long run is repeated without races, which the base usually survives.
 """
 
 from __future__ import annotations
@@ -42,8 +42,9 @@ def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> Bro
 
 
 def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., BrokerRun]) -> BrokerRun:
-    """Make a run with `draw`, and keep only regressions in its `failures`. If it has none, move its
-    failures to `inherited`.
+    """Make a run with `draw`, and keep only regressions in its `failures`.
+
+    If the base shares all the failures, they are moved to `inherited`.
     """
     draw = partial(recorded_run, hunter, draw)
     run = draw() if reach is None else reach.watch(draw)

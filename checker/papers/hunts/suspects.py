@@ -85,7 +85,10 @@ class ArrowCount:
         forward: Sequence[Message],
         backward: Sequence[Message],
     ) -> bool:
-        """Return whether a subscriber that both brokers know may not have exactly one arrow."""
+        """Return whether the link between brokers i and j may violate `arrow`.
+
+        Each subscriber that both brokers know must have exactly one arrow on the link.
+        """
         here = self.brokers.get(i.me) or self.add(i)
         there = self.brokers.get(j.me) or self.add(j)
         outward = here.by_hop.get(j.me, 0)

@@ -75,7 +75,7 @@ def universe(brokers: int, subscribers: int, events: int, more_filters: int = 0)
     """Return a scenario in which any broker can crash, and can be joined by any other node."""
     names = numbered("b", brokers)
     filters = dict(FILTERS + WIDE_FILTERS[:more_filters])
-    # List the publishers' moves explicitly, since `free` allows only other unscripted moves.
+    # `free` allows arbitrary moves, except those of publishers. So list the publishers' moves.
     visits = (
         ScenarioMove(f"{p}-{b}", "attach", publisher=p, to=b) for p in PUBLISHERS for b in names
     )

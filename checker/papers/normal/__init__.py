@@ -5,14 +5,12 @@ But the protocols use only the order of their numbers, and never need an event a
 arrived. So the search rewrites each state to a *normal form*: the numbers 7 and 9 become 2 and 3,
 for example. Each such way to merge states is a `Reduction`.
 
-A reduction is sound only under an assumption about the handlers, its *premise*. A user's variant of
-a protocol may break a premise, so each is tested on every distinct handler call of the search. That
-suffices, by induction on a real run. Suppose that the search has seen the run's current state, in
-normal form. The run's next call then differs from a tested call only in details that do not matter.
-So the search has seen the next state too.
+A reduction assumes that the handlers ignore the details that it drops. A user's code may break this
+assumption (*premise*), so it is tested on every distinct handler call of the search. That suffices,
+by induction. Suppose that the search has seen a real run's current state. Then it has tested the
+run's next call, apart from the dropped details. So it has seen the next state too.
 
-Counters that a variant adds need no test, since the search treats them symbolically
-(`counters.py`).
+Counters that a user adds need no test, since the search treats them symbolically (`counters.py`).
 
 Read `numbers.py` and `names.py` first, which replace the numbers and names in a value. Then read
 `form.py` for the rules, and `premises.py` and `observers.py` for the tests.

@@ -20,17 +20,17 @@ READS_FORMER = "depends on a subscriber's former broker"
 
 
 def reacts_so(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
-    """Return whether `call`, a variation of a call from the search, gives the reaction `expected`.
+    """Run a modified handler call, and return whether it gives the reaction `expected`.
 
-    The call is recorded, so that the other tests of handlers run on it too. They could otherwise
-    miss code: `m.previous == i.me and m.t == 1000` reaches its forbidden test of `m.t` only if
-    `m.previous` is a real broker, not SOME_BROKER.
+    The call is also recorded for the other tests of handlers, since it may reach new code. For
+    example, `m.previous == i.me and m.t == 1000` reads `m.t` only if `m.previous` is a real broker,
+    not SOME_BROKER.
     """
     try:
         return layout.record(*call)[1] == expected
     except MemoryError:
         raise
-    except Exception:  # a search with the dropped fact shows whether a real run raises too
+    except Exception:  # a search that drops nothing will show whether the error is real
         return False
 
 

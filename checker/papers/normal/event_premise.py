@@ -112,8 +112,8 @@ class EventTest:
             if result == expected() and usage.misuse is None:
                 if not self.layout.is_variant:
                     return None
-                # A lookup such as `e in {"e8"}` shows only in that the event is hashed. If an input
-                # is a set, its events were hashed earlier, so a lookup is possible then too.
+                # The only sign of a lookup such as `e in {"e8"}` is that the event gets hashed. A
+                # set among the inputs may hide that sign, since its events were hashed earlier.
                 may_look_up = usage.has_hashed or SET in identity(inputs)
                 return self.order_problem(run, result) or (
                     self.made_up_name(run) if may_look_up else None

@@ -221,8 +221,8 @@ class EventRules:
             "no-duplicate": received if no_duplicate(client) else (),
             "no-replay": received if no_replay(client) else (),
             "no-phantom": received if no_phantom(client, (source,), self.layout.rules) else (),
-            # Keep all but the oldest event, so that events are erased in order. One is erased only
-            # if it is first in both `published` and `received`.
+            # Only the oldest event may be erased, so that a wrong order stays visible. It must be
+            # first in both `published` and `received`.
             "publisher-order": received[1:],
         }
 

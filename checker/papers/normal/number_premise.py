@@ -37,8 +37,9 @@ LINK_OPENS = ("opened", "link_up")
 
 
 class FixedLedger(Ledger):
-    """Records in `refused` each use of a Number that needs more of its value than the precision
-    `has` reveals. The precision is never raised.
+    """Watches a handler's use of Numbers, and records the forbidden uses in `refused`.
+
+    `has` says how much a handler may learn of a Number's value. That allowance is never raised.
     """
 
     def __init__(self, has: Resolution) -> None:
@@ -130,10 +131,10 @@ class NumberTest:
         return None
 
     def unasked_use(self, run: Callable[[], object]) -> str | None:
-        """Return a message if `run` uses a Number in a way that calls none of the Number's checks.
+        """Return a message if `run` uses a Number in a way that the Number itself cannot notice.
 
-        Examples are `type(n)` and a lookup in a dict. Finding them needs slow tracing, so `run` is
-        repeated only if its last run gave a hint of such a use.
+        Examples are `type(n)` and a lookup in a dict. Finding them takes a slow, traced call of
+        `run`, which is made only if the previous call hinted at such a use.
         """
         if not (self.ledger.wanted or self.has_sets) or not self.layout.is_variant:
             return None
@@ -243,8 +244,8 @@ def early_number(layout: ScenarioLayout, starts: Iterable[State]) -> str | None:
 class FrameTest(NumberTest):
     """Tests that only the differences between a link's frame numbers matter to a handler.
 
-    If the call opens a link, `context` has both its directions. Their numbers stay plain ints,
-    since they start from the constant 1.
+    A link that the call opens is exempt, since its numbers start from the constant 1. `context`
+    lists both directions of that link.
     """
 
     noun = "frame number"

@@ -81,7 +81,8 @@ class ObserverTests:
     def failure(self, reduction: Reduction, properties: Collection[str]) -> str | None:
         """Return why one of `properties` does not allow the reduction, or None.
 
-        Calls are tested only once, so a later `properties` must be a subset of this one.
+        Each recorded call is examined only once. So `properties` may shrink from one use of this
+        method to the next, but must not grow.
         """
         if reduction not in self.tests:
             return None

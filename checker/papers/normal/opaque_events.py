@@ -34,8 +34,9 @@ def is_plain_name(value: Any) -> bool:
 class EventName(Opaque):
     """A stand-in for an event's name.
 
-    Matching an event compares it with the keys of `Rules.matching`, which is allowed. `name` is
-    that very key object, so `__eq__` can tell it from an equal constant in the user's code.
+    Comparing it with a constant such as "e1" is forbidden, but looking it up in `Rules.matching` is
+    allowed. `__eq__` tells the two apart by identity: `name` is the very object that is the key in
+    that dict.
     """
 
     __slots__ = ("name",)
@@ -191,12 +192,11 @@ for _name in ("getitem", "mul", "rmul", "len", "iter", "contains", "add", "radd"
 
 
 def watching_class(kind: type, records: Collection[str], finished: EventName) -> type:
-    """Return a subclass of `kind` in which reading a field in `records` gives the user's code a
-    `WatchedRecord`.
+    """Return a subclass of the node class `kind` that watches how the user's code uses `records`.
 
-    Wrapping a field's value once is not enough: `s.accepted(e).received` is a new tuple. A record
-    is wrapped only if it contains `finished`, the stand-in for all erased events. Other records,
-    like the `owed` that the user's code gets, have had nothing erased.
+    Each read of such a field gives a `WatchedRecord`. Wrapping the value once is not enough:
+    `s.accepted(e).received` is a new tuple. Only a record with erased events needs watching. It is
+    recognized by `finished`, the stand-in for those events.
     """
 
     def read(node: object, name: str) -> Any:

@@ -38,8 +38,9 @@ def calling_frame() -> FrameType:
 
 
 def acts_for_caller(frame: FrameType) -> bool:
-    """Return whether a frame only works for its caller: it runs a generated dataclass method, or
-    our module SORTED_SETS.
+    """Return whether a frame runs helper code: a generated dataclass method, or SORTED_SETS.
+
+    What a helper does is attributed to its caller.
     """
     code = frame.f_code
     if code.co_filename == "<string>" and code.co_name.startswith("__"):
@@ -142,7 +143,7 @@ class UseSite:
         if (node := self.node) is None:
             return False
         if isinstance(node, ast.Name | ast.Attribute):
-            # In newer Pythons, the instruction that starts a loop has its iterable's position.
+            # Newer Pythons report the start of `for x in items` at `items`, so go up to the loop.
             loop = self.parents[node]
             if getattr(loop, "iter", None) is not node:
                 return False

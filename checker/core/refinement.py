@@ -4,10 +4,9 @@ Exact clock ticks can make a model huge. A *widened* model has a longer tick, an
 delays down and maximum delays up. A long timer may fire at any time after `horizon` ticks (see
 `model/compiler/faults/ticks.py`). The tick and the horizon are the model's *scale*.
 
-Widening only adds executions, so the verdicts `holds` and `unreachable` are final on any scale. A
-path that is found counts only if its steps can be timed with the exact durations. Otherwise, the
-durations that contradict each other (the *conflict*) determine the next scale, which has a shorter
-tick, a longer horizon, or no widening.
+Widening only adds executions, so the verdicts `holds` and `unreachable` are final on any scale. But
+a counterexample may be impossible with the exact durations, which is called a *conflict*. The
+search is then repeated with a shorter tick, a longer horizon, or no widening.
 """
 
 from __future__ import annotations
@@ -91,11 +90,12 @@ class Refinement:
         return replace(result, properties={**result.properties, **known})
 
     def with_real_rest(self, result: Result, model: Model, max_states: int | None) -> Result:
-        """Return the result, with `holds` withdrawn if quiescence may be an artefact of widening.
+        """Withdraw `holds` from properties of quiescent states if the real model may never reach
+        one.
 
-        This concerns properties of quiescent states, which hold vacuously if no real execution
-        becomes quiescent. So one path to a quiescent state is searched for, and tested with the
-        exact durations.
+        A state is quiescent if no protocol step can change it. Perhaps only the widened model has
+        such states, and the properties then hold vacuously. So one path to a quiescent state is
+        tested with the exact durations.
         """
         at_rest = (prop.name for prop in model.properties if prop.kind is PropertyKind.QUIESCENT)
         names = [name for name in at_rest if isinstance(result[name].verdict, Holds)]
@@ -188,8 +188,8 @@ class Refinement:
     def scale_without_paths(self, findings: Sequence[RecordedPath], model: Model) -> Scale | None:
         """Return a finer scale if a running search has found an impossible path."""
         for finding in findings:
-            # Skip provisional paths. They would make the scale, and so the number of states, depend
-            # on the machine's speed.
+            # Which provisional paths are found depends on the machine's speed. Skip them, so that
+            # the scale and the number of states are reproducible.
             if finding.is_provisional:
                 continue
             if finding.name in self.settled or (moved := finding.moved_to(model)) is None:
@@ -270,7 +270,8 @@ def finer_tick(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
     if divisor % scale.tick == 0:
         return None
     longest = max(each.high for each in durations)
-    # Keep the order only of the longer durations. Of a far shorter one, only the rounding matters.
+    # The new tick must preserve the order of the durations. Durations far shorter than the longest
+    # are exempt.
     comparable = [each for each in durations if each.high * FEW_TICKS >= longest]
     ticks = (tick for tick in round_ticks(scale.tick // 2) if keeps_order(tick, comparable))
     tick = next(ticks, 1)

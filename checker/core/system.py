@@ -167,7 +167,9 @@ class System(ABC):
         return 0
 
     def racing_settings(self) -> Mapping[str, object]:
-        """Return parameter values that would let moves race, if only a default forbids that."""
+        """Return parameter values that let the environment's moves overlap, if a default forbids
+        it.
+        """
         return {}
 
     def stored_name(self, name: str) -> str:
@@ -198,9 +200,9 @@ class System(ABC):
 
     @abstractmethod
     def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
-        """Return the system in which any next message of a channel may be lost, without a budget.
+        """Return a copy in which channels may lose any number of messages, each from the front.
 
-        `keys` are those of `Network.losses`, and None covers all channels. Raises UsageError if
+        `keys` selects the channels, as in `Network.losses`; None selects all. Raises UsageError if
         the model has a feature for which no probability can be computed.
         """
 
@@ -219,8 +221,9 @@ class System(ABC):
         """Return a new builder, which has learned nothing yet."""
 
     def with_model(self, use: Callable[[Model], T]) -> T:
-        """Return `use(model)`, discarding facts learned meanwhile. A trace needs them: use
-        `builder`.
+        """Build the model and return `use(model)`.
+
+        Facts that the build learns are discarded. To make a trace, which needs them, use `builder`.
         """
         return self.builder().with_model(use)
 
@@ -309,7 +312,7 @@ class ModelBuilder(ABC):
         return model, context
 
     def can_exclude(self, error: BaseException) -> bool:
-        """Return whether `ExcludeFailure(error)` would prune steps that the model still has."""
+        """Return whether the search can be repeated without the steps that raise `error`."""
         return False
 
     @abstractmethod
@@ -354,8 +357,9 @@ class Review(ABC):
         return iter(())
 
     def guard_bounds(self) -> list[str]:
-        """Describe the bounds that disable steps. A search engine cannot tell that they limited
-        it.
+        """Describe the bounds that work by disabling steps, such as `concurrent_moves`.
+
+        A search engine does not notice these bounds, so it cannot report them.
         """
         return []
 
@@ -368,7 +372,9 @@ class Review(ABC):
         return iter(())
 
     def has_skipped_orders(self) -> bool:
-        """Return whether the steps evaluated so far may have outcomes that were not tried."""
+        """Return whether a warning says that some order, and so perhaps an outcome, was not
+        tried.
+        """
         return False
 
     def uncovered_guards(self) -> dict[str, list[str]] | None:

@@ -81,8 +81,8 @@ class NetworkDeployment(Deployment):
         losses = system.network.losses
         if not isinstance(losses, Mapping):
             return system.assuming(losses=count) if count > losses else system
-        # A run reports only its total losses, so each link with a nonzero budget must allow
-        # `count`.
+        # A run does not say which links lost its `count` messages. So raise every nonzero budget to
+        # at least `count`.
         raised = {key: limit and max(limit, count) for key, limit in losses.items()}
         return system if raised == losses else system.assuming(losses=raised)
 

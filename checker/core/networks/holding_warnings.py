@@ -123,9 +123,7 @@ def reconnect_warning(net: Network) -> CodedWarning:
 def idle_histories(
     model: Model, compiler: NetworkCompiler, holding: set[str]
 ) -> Iterator[CodedWarning]:
-    """Warn of each property that holds on a `History` (of client calls) in which no call
-    returns.
-    """
+    """Warn if a property holds on a `History` of client calls, but no call ever returns."""
     for name, node in compiler.nodes.items():
         if not is_history(node) or (name, NOTED_RETURN) in compiler.events_seen:
             continue

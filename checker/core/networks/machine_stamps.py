@@ -7,9 +7,9 @@ accepts expired messages then passes.
 Under pytest, the clock is often read before the check starts, too early to be intercepted. So the
 source is analysed instead:
 
-* `StampFlow` traces each clock value into the *makers*: the calls that were on the stack when the
-  network was created. It follows both sides of most branches and may thus err. So a warning also
-  requires that the network holds a value that looks like a time.
+* `StampFlow` finds clock values that reach the *makers*, the functions that were running when the
+  network was created. It may be wrong, since it follows both sides of most branches. So it warns
+  only if the network also holds a value that looks like a time.
 * `StampReader` finds the stamps that node code gets from globals, classes, closures and defaults.
 """
 
@@ -75,8 +75,8 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
         flow.follow(maker)
     reader = StampReader(flow, scan.visited, is_harmless)
     functions, _ = parse_functions(node_code(code, kinds, guards.executed))
-    # Read default factories and `__post_init__` separately. They may stamp a message that no node
-    # ever creates, so they must not count towards `is_read`.
+    # Analyse default factories and `__post_init__` separately. A clock call there does not prove
+    # that a node reads the clock: perhaps no node creates that message.
     stampers = [f for f in functions if STAMPER.search(f.code.co_qualname)]
     stamps = reader.sources_read([f for f in functions if f not in stampers])
     is_read |= reader.reads_clock

@@ -145,8 +145,8 @@ def is_edited(system: System, recording: network_reader.NetworkRecording) -> boo
     current = system.digest()
     if not recorded or not current:
         return False
-    # Also accept the digest with unbounded queues, which commands that follow single executions
-    # use.
+    # Some commands make the queues unbounded before they record a trace. That changes the digest,
+    # but is no edit.
     return recorded not in (current, system.without_capacity().digest())
 
 

@@ -63,9 +63,9 @@ class NetworkReview(Review):
         if not self.system.has_drawn_graph:
             yield from NetworkHooks.of(self.system.network).graph_caveats()
         yield from self.guards.warnings()
-        # Warn of failing optional properties only if the user selected none. Selecting exactly the
-        # defaults counts as none, because a search over all small graphs always selects them by
-        # name.
+        # Warn of failing optional properties only if the user made no selection. A selection of
+        # exactly the default properties is ignored, since a search over all small graphs makes it
+        # automatically.
         selected = set(self.system.selected) - {NO_EXCEPTION}
         if not self.system.selected or selected == set(default_properties(self.system.network)):
             yield from unrequested_failures(self.system.network, self.guards.texts)

@@ -125,7 +125,7 @@ class SearchGaps:
                 if is_handled and (shown := hooks.shown_handler(kind, call.event, call.subject)):
                     nodes_by_handler.setdefault((kind, *shown), []).append(name)
         for (kind, event, subject), nodes in nodes_by_handler.items():
-            # The initial calls of `start` are not steps, so a cut-off `start` follows a restart.
+            # A bound can cut off `start` only after a restart, since its first call is not a step.
             occasion = " after a restart" if event == "start" else subject and f" for {subject}"
             handler = f"{', '.join(f'{node}.{event}' for node in nodes)}{occasion}"
             verb, pronoun = ("was", "it") if len(nodes) == 1 else ("were", "they")

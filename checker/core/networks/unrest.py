@@ -88,12 +88,14 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
 
 
 def surely_rests(result: Result, search: MemoizedSearch) -> bool:
-    """Return whether the main search has no cycle, so that the second search can be skipped."""
+    """Return whether the main search's states surely form no cycle, so no second search is
+    needed.
+    """
     system = result.system
     stats = result.stats
     assert isinstance(system, BuildableNetwork)
-    # Finding no cycle proves nothing unless `search` has all states, which it lacks if the native
-    # engine took over. With latency, the second search may use another tick, and so other states.
+    # The test for cycles needs all states, and `search` lacks some if the native engine took over.
+    # With latency, the second search may use another clock tick and so have other states.
     has_all = stats.complete and not stats.reductions and len(search.states) == stats.states
     if not has_all or system.network.latency is not None or stats.interrupted or result.failure:
         return False

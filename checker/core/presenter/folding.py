@@ -30,7 +30,9 @@ RARE = 3  # a shape is rare if at most this many steps have it
 # A shape is routine if at least this many steps' first lines have it. The number is high enough
 # that a few broadcasts do not reach it.
 ROUTINE = 16
-KEPT_SIMILAR = 8  # in a very long trace, this many first and last similar steps are worded fully
+# In a very long trace, only this many steps at each end of a group of similar steps are described
+# in full.
+KEPT_SIMILAR = 8
 KEPT_LINES = 5  # the lines kept at each end of a shortened step
 KEPT_WORDS = 24  # the words kept at each end of a shortened line
 # Matches the words of a shape. A change to 0 or 1 counts as a word, so that a step in which a
@@ -98,10 +100,10 @@ def routine_middles(trace: Trace) -> set[int]:
 class Folding:
     """Selects the visible steps of a long trace. Positions are indices into `merged_steps`.
 
-    `word` formats a step as lines. `draft` holds each step's lines before repetitions are folded,
-    and is passed by a caller that has already folded timer `rounds` or formatted all steps. In
-    `draft`, a step that a later step describes, such as a tick, has no lines. A step in
-    `routine_middles` has only its first line.
+    `word` formats a step as lines. `rounds` are the timer rounds that are already folded. `draft`
+    has each step's lines, and is computed if the caller passes none. A step has no lines there if a
+    later step describes it, as for a tick. A computed draft has only the first line of the steps in
+    `routine_middles`.
     """
 
     def __init__(
@@ -135,10 +137,10 @@ class Folding:
         self.is_repetitive = 2 * routine > len(self.texts)
 
     def hides_repetitions(self) -> bool:
-        """Return whether steps should be hidden: only if the trace is both long and repetitive.
+        """Return whether the trace is both long and repetitive, so that steps should be hidden.
 
-        A very long trace counts as repetitive even if only its transitions repeat, and not their
-        words.
+        In a very long trace, steps that repeat a transition count as repetitive even if their texts
+        differ.
         """
         return (self.is_repetitive or bool(self.drafted)) and not fits(self.draft)
 
@@ -175,7 +177,7 @@ class Folding:
         take([every[-1], *every[: len(every) - len(cycle)][-1:], *cycle[:1]], float("inf"))
         take((k for k in every if self.steps[k].number in needed), float("inf"))
         take(cycle, 0.7 * room)
-        # Show steps that mention the event that the violation is about, which may be lost much
+        # Show the steps that mention the violation's event, since it may have been lost much
         # earlier.
         if subject:
             name = re.compile(rf"\b{re.escape(subject)}\b")

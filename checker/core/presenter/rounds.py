@@ -39,11 +39,12 @@ from roamcheck.nodes.snapshot import Snapshot
 # A trace is folded only if that hides more than this many steps, not counting clock ticks. A cycle
 # of at most this many steps is shown whole, since its lack of progress is the failure.
 FEW_STEPS = 10
-MAX_TRUTH_STEPS = 4  # a property may flip at each of many moves; keep only the last flips
+# The most steps that stay shown because they make a property true or false. The last are kept.
+MAX_TRUTH_STEPS = 4
 MAX_CHANGES = 6  # listed per node in a fold; a dict may gain a key in every round
 # The next three lengths count only steps with news. Each such step prints about four lines.
 LONG_PHASE = 40
-FIRST_STEPS = 15  # the cause is mostly here
+FIRST_STEPS = 15  # shown at the start of a long stretch, where the cause usually is
 LAST_STEPS = 8
 
 
@@ -86,7 +87,10 @@ def long_middles(trace: Trace, news: set[int]) -> Iterator[range]:
 
 
 def without_middles(trace: Trace, news: set[int], truths: Truths) -> set[int]:
-    """Return `news` without the routine steps in `long_middles`, unless they flip a property."""
+    """Return the step numbers to show: `news` without the routine steps in `long_middles`.
+
+    A step in those middles is still shown if it makes a liveness property true or false.
+    """
     middles = {number for middle in long_middles(trace, news) for number in middle}
     if not middles:
         return news

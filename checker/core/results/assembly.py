@@ -170,10 +170,11 @@ def combine(earlier: Result, later: Result) -> Result:
 
 
 def best_result(earlier: PropertyResult, later: PropertyResult) -> PropertyResult:
-    """Merge one property's results from a search that hit an exception and from its repetition.
+    """Return the better of two results for one property.
 
-    The `later` search pruned the steps that raise. The shorter trace wins. Without any trace, the
-    later verdict applies, and a decided one is marked as not covering executions that raise.
+    The `earlier` search hit an exception, and `later` was run without the steps that raise. The
+    shorter trace wins. If neither has a trace, `later` wins; if decided, it gets
+    `excludes_exceptions`.
     """
     if earlier.trace is not None and (
         later.trace is None or earlier.trace.length < later.trace.length

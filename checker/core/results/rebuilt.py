@@ -29,8 +29,8 @@ def path_in(model: Model, trace: Trace) -> Execution:
     if is_rescaled(model, trace) and (path := path_by_times(model, trace)):
         return path
     trace = trace.unfolded
-    # Builds that merge different dict orders number a handler's outcomes differently, so steps are
-    # then matched by their effects rather than their labels.
+    # If the two builds merge different states, they number a handler's outcomes differently. Then
+    # match steps by their effects.
     if merged_nodes(model.initial_states[0]) != merged_nodes(trace.vectors[0]):
         with suppress(StopIteration):
             return path_by_content(model, trace)

@@ -35,7 +35,8 @@ from .replay import (
 )
 
 MAX_STEPS_LISTED = 8
-MAX_DETOURS = 20_000  # extra states that `relabellings` may visit if it is lenient
+# The most extra states that `relabellings` visits when it cannot compare every digest.
+MAX_DETOURS = 20_000
 
 
 def replay_recording(system: System, recording: Recording) -> Trace:
@@ -94,11 +95,10 @@ def relabellings(
 
     In a label, `way` numbers a handler's outcomes, and `which` an unordered channel's messages.
     These numbers depend on the Python version. So a depth-first search finds each path with the
-    recorded actions and digests. It must backtrack, because version-independent digests are coarse:
-    several steps may match until a later state tells them apart.
+    recorded actions and digests. Several steps may match one digest, so the search backtracks.
 
-    If `is_lenient`, the recording accepts some states without comparing digests. Then only `way`
-    and `which` may differ from the recorded labels, and the search is bounded.
+    `is_lenient` means that some digests are not compared. The search is then bounded, and changes
+    only `way` and `which`.
     """
     header = recording.header
     start = model.initial_states[header.initial]

@@ -1,14 +1,13 @@
 """Test whether changed code still fails on a stored trace's steps (`replay --steps-only`).
 
-The trace is reduced to a *schedule*, which says only who acts in each step: which channel delivers,
-which node times out, who crashes. States are ignored, since an edit may change them. So is the
-numbering of outcomes, timers and unordered messages. Several executions may thus follow one
-schedule, and the violation is gone only if none shows it. `ScheduleSearch` explores them all,
-closest to the recording first, and confirms each violation that it finds.
+An edit may change the states, so only the trace's *schedule* is kept. It says who acts in each
+step: which channel delivers, which node times out, who crashes. It does not say which outcome,
+timer or unordered message is picked. So several executions may follow one schedule.
+`ScheduleSearch` tries them all, closest to the recording first. The violation is gone only if none
+shows it.
 
-The search visits *points*: pairs (position in the schedule, state). If the trace is a *lasso*,
-which ends in a cycle that repeats forever, the search looks for a cycle of points. That cycle may
-span several rounds of the recorded one.
+The search visits *points*: pairs (position in the schedule, state). If the trace ends in a cycle,
+the search looks for a cycle of points. It may have to repeat the recorded cycle several times.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ NUMBERINGS = ("way", "which", "move")  # the arguments of a step that an edit ma
 CAVEAT = "One schedule proves nothing about the others; repeat the check or hunt."
 # These kinds of property are judged only in a quiescent state, or on an infinite execution.
 FINAL_KINDS = (PropertyKind.QUIESCENT, *LIVENESS_KINDS)
-# A property of these kinds can be violated only through a state in which a predicate is false.
+# Violating these kinds of property requires a state in which a predicate is false.
 STATE_KINDS = (PropertyKind.QUIESCENT, PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.RECURRENT)
 
 
@@ -452,9 +451,9 @@ class ScheduleSearch:
                 states = [start.state, *(point.state for _, point in cycle[:-1])]
                 unfairness = why_unfair(self.space, steps, states)
                 self.unfairness = self.unfairness or unfairness
-                # The cycle through all edges of this strongly connected component is no violation.
-                # If it is unfair to a step, so is every smaller cycle. Otherwise a smaller cycle
-                # that avoids a loss or a goal may be a violation, so the answer is in doubt.
+                # One cycle through all these edges showed no violation, but a smaller cycle might,
+                # by avoiding a loss or a goal. That is ruled out if there is no smaller cycle, or
+                # if the full cycle is unfair and has no loss.
                 has_loss = any(self.space.fairness.is_loss[step] for step in steps)
                 if len(edges) == len(scc) or (unfairness and not has_loss):
                     continue

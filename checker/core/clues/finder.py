@@ -45,8 +45,8 @@ def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[
             ignored = attempt(lambda: ignored_clues(case, reads))
         best = [*leading, *of_event[:1], *lost, *causes[:1]]
         others = [*best[2:], *of_event[1:], *causes[1:], *ignored]
-        # Only an experiment can reveal missing code. So rank it third, unless another clue already
-        # cites its condition.
+        # Rank an experiment third, since no other clue can reveal missing code. It loses that rank
+        # if another clue already cites the same condition.
         cited = {(each.step, line) for each in (*best, *others[:2]) for line in each.lines}
         news = [each for each in experiments if (each.step, each.lines[0]) not in cited]
         return chosen([*best[:2], *news, *others, *experiments])
@@ -92,9 +92,10 @@ def ignored_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue |
 
 
 def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | None]:
-    """Yield clues about the last write to `reads`, and the writes and the send that led to it.
+    """Yield clues that trace the violation back to its cause.
 
-    If there is no such write, start from the last step. For an endless loop, cite its sends.
+    They start at the last write to the data in `reads`, or at the last step if there is none. They
+    go back to earlier writes and a send. For an endless loop, they cite the loop's sends.
     """
     trace = case.trace
     number = trace.length

@@ -41,7 +41,8 @@ def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[Co
     forced = ast.fix_missing_locations(
         ast.copy_location(ast.Subscript(choices, switch, ast.Load()), test)
     )
-    # Compile only the definition with the test, and the imports: `from __future__` affects it.
+    # Compile only the definition that contains the test. Keep the file's imports too, since `from
+    # __future__` changes how code is compiled.
     body = [
         each
         for each in file.tree.body

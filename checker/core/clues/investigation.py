@@ -100,7 +100,7 @@ class Investigation:
         return False
 
     def is_bookkeeping(self, path: Path) -> bool:
-        """Return whether a library, not the protocol, holds undelivered messages at `path`."""
+        """Return whether `path` is a library's own store of undelivered messages."""
         return False
 
     def distance(self, node: str) -> float:
@@ -187,10 +187,10 @@ class Investigation:
         return [self.cite(each, shows_operands=True) for each in (test, result) if each]
 
     def cite_with_guard(self, statements: Sequence[Statement]) -> tuple[Citation, ...]:
-        """Cite statements of one handler call, preceded by the test that let the last one run.
+        """Return citations for statements of one handler call, with context for the last statement.
 
-        If the last statement uses a variable that was read from the node or returned by a function,
-        the statement that computed the value is cited first.
+        The context comes first. It shows where the statement got a variable's value, if from the
+        node or a function. It also shows the test that let the statement run.
         """
         if not statements:
             return ()
@@ -215,7 +215,10 @@ class Investigation:
 
 
 def source_of_value(assignment: Statement) -> Statement | None:
-    """Return the statement that read an assigned value from the node, or else that returned it."""
+    """Return the statement where an assignment's value came from, or None.
+
+    Prefer a statement that reads the node. Otherwise take the called function's `return`.
+    """
     if (result := assignment.result) is None:
         return assignment if assignment.reads_node else None
     return next((each for each in (result, *result.inputs) if each.reads_node), result)

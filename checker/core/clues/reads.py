@@ -60,8 +60,8 @@ class ReadWatch:
                 self.name_nodes(value)
             spans = {*file.spans(frame.f_code)}
             for node in (inner for each in header(statement) for inner in ast.walk(each)):
-                # Note only this frame's expressions, since a lambda shares its statement with other
-                # code. But take all of an `assert`, which pytest may have rewritten.
+                # A statement with a lambda runs in several frames, so record only this frame's
+                # expressions. In an `assert`, record them all, since pytest may have rewritten it.
                 if isinstance(node, ast.expr) and (
                     span_of(node) in spans or isinstance(statement, ast.Assert)
                 ):
@@ -98,8 +98,9 @@ class ReadWatch:
 def property_reads(case: Investigation) -> list[Read]:
     """Return the parts of nodes that the property reads in the violating state, the latest first.
 
-    Only each expression's last read counts, since a loop such as `all(…)` stops at the offending
-    element. But for an invariant all reads count, since the last step changed one of them.
+    For an invariant, all reads are returned, since the last step changed one of them. For other
+    properties, each expression gives only its last read: a loop such as `all(…)` stops at the
+    offending element.
     """
     if (known := case.known_reads()) is not None:
         return [*known]

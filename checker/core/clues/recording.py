@@ -95,10 +95,10 @@ class StepRecord:
         return self if self.is_complete else StepRecord()
 
     def writers(self, path: Path, node: Any, is_changed: Callable[[Any], bool]) -> list[Statement]:
-        """Return the statements that write to `path` in a class node.
+        """Return the statements that changed the node's value at `path`.
 
-        For a frozen node, return the first statement that makes a copy of `node` whose value at
-        `path` satisfies `is_changed`.
+        A frozen node is copied, not written to. Then the result is the first statement that made a
+        changed copy. `is_changed` tests the copy's value at `path`.
         """
         text = "".join(path)
         in_place = [s for at, s in self.writes if is_within(at, text) or is_within(text, at)]
@@ -131,7 +131,7 @@ class Activation:
 
 
 class Recorder(LineWatch):
-    """Adds one call to a `StepRecord`. `effects` is None unless the node is a class node."""
+    """A tracer that records one handler call in a `StepRecord`. Only class nodes have `effects`."""
 
     def __init__(
         self,

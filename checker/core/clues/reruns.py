@@ -29,7 +29,7 @@ from .values import size_of
 # The total cost that all runs may have. Trying a disabled step costs 1.
 BUDGET = 100_000
 STEP_COST = 25
-PARTS_PER_COST = 4  # a step costs 1 more for this many parts of the largest node
+PARTS_PER_COST = 4  # a step costs 1 extra per this many values in the largest node
 MAX_SETTLING = 200  # a run must end or loop within this many steps after the trace's end
 MAX_LINES = 20_000  # of the code under test, in one step
 
@@ -136,8 +136,8 @@ class Replica:
         limit = len(self.schedule) + MAX_SETTLING
         for index in self.schedule[position:]:
             while not self.take(index, states) and not self.model.steps[index].kind.is_node_step:
-                # Let the nodes run: the move may be waiting for messages that the trace did not
-                # have.
+                # This move or fault is disabled. Let the nodes run, since the changed run may have
+                # extra messages to deliver first.
                 if len(states) > limit or not self.take_each(self.node_steps, states):
                     raise Inconclusive
         starts: dict[State, int] = {}  # where each round began; a round tries every fair step
@@ -146,7 +146,8 @@ class Replica:
                 return Run(states, None)
             starts[state] = len(states) - 1
             self.take_each(self.settling_steps, states)
-        # Give up if only a bound keeps a fair step out of the loop, since the loop is then unfair.
+        # Give up if a bound of the model blocked a step that fairness requires. The loop is then
+        # unfair.
         held_back = (k for each in states[starts[state] :] for k in self.space.pruned(each))
         if not {*self.settling_steps}.isdisjoint(held_back):
             raise Inconclusive

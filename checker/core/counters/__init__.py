@@ -2,8 +2,8 @@
 
 With ints, such a network has infinitely many states. So the search runs on a *twin* of the model,
 in which `counter` returns a symbolic `Number`. The twin renumbers the counters in each state: 7 and
-9 may become the same state as 3 and 5. Their order is always kept. The *resolution* says what else
-is, such as small differences.
+9 may become the same state as 3 and 5. Their order is always kept. A higher *resolution* keeps more
+detail, such as small differences.
 
 The twin covers every real execution, so a property that holds there really holds. But it may have
 impossible executions too. So each counterexample is repeated with ints before it is reported, and

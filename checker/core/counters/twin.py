@@ -4,8 +4,8 @@ In the twin, each counter, such as a sequence number, is a symbolic `Number` tha
 after every step. A `Ledger` says how much detail is kept, and records when the user's code needs
 more.
 
-A `Point` is what is known of a number: (family, level, lower bound). Only numbers of one family are
-compared.
+The exact value of a counter is forgotten. A `Point` stores what is still known, such as a lower
+bound.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class Twin(Review):
         self.builder = builder
         # The real model's layout at the last `follow`. A rebuild that only adds steps keeps it.
         self.followed: Layout | None = None
-        self.shares_fairness = False  # whether a fairness class has named a counter
+        self.shares_fairness = False  # whether any step's key for fairness contained a counter
         renumbering = Renumbering(
             numbers=lambda slot, value: numbers_in(value),
             forms=lambda points: normal_forms(points, ledger),
@@ -90,10 +90,12 @@ class Twin(Review):
         return renumbered(value, mapping, self.model.layout.slots[slot])
 
     def fairness_class(self, of: Callable[[StepContext], Hashable], inputs: StepContext) -> Any:
-        """Return a step's key for fairness, with each counter in it reduced to its sorted position.
+        """Return the key that identifies a step for fairness, with counters replaced by their
+        ranks.
 
-        The key may name a message. If renumbering changed the key, the message could wait under one
-        name and arrive under another, and a fair cycle would look unfair.
+        For example, 7 and 9 become 0 and 1. Renumbering must not change the key. Otherwise a
+        message could wait under one key and arrive under another, and a fair cycle would look
+        unfair.
         """
         key = of(inputs)
         if not (points := numbers_in(key)):
@@ -140,9 +142,9 @@ class Twin(Review):
 def may_equal(point: Point, others: frozenset[Point]) -> bool:
     """Return whether the real value of `point` may equal that of any point in `others`.
 
-    A point's value is its lower bound plus an unknown excess, and a higher level has at least as
-    much excess. So two points may be equal if their bounds are, or if the point with the smaller
-    bound has the higher level.
+    A point is (family, level, lower bound), and only points of one family are compared. The real
+    value is the bound plus an unknown excess. A higher level has at least as much excess, so it may
+    make up for a smaller bound.
     """
     family, level, least = point
     return any(

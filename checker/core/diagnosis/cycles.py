@@ -168,9 +168,8 @@ class CycleSearch:
     def sample(self, takes_turns: bool, neglects: bool) -> Candidate | None:
         """Make one sample run. Return its growing cycle, or None if it ends or is given up.
 
-        `takes_turns` picks steps round-robin. `neglects` gives the lowest priority to all steps of
-        one node's connections, so that these can pile up. Random priorities would soon serve one of
-        them.
+        With `takes_turns`, steps are picked round-robin. With `neglects`, one node's connections
+        are served last, so that they can pile up. That would hardly happen by chance.
         """
         rng = self.rng
         rank = [rng.random() for _ in self.model.steps]  # the lowest goes first
@@ -267,10 +266,10 @@ class CycleSearch:
         return found if found.is_endless or found.key not in self.bounded else None
 
     def renumbered_candidate(self, steps: list[int], rows: list[Row]) -> Candidate | None:
-        """Return a growing cycle whose rounds differ only in the connection that they use.
+        """Return a growing cycle that uses a different connection in each round, or None.
 
-        Each connection has its own steps, so the cycle cannot be pumped. Instead its rounds are
-        taken from the run, once the run exceeds `MAX_CONNECTIONS`.
+        Such a cycle cannot be pumped, since each connection has its own steps. So the rounds are
+        taken from the run itself, once it exceeds `MAX_CONNECTIONS`.
         """
         if self.parts.most_connections(self.tables.state(rows[-1])) <= MAX_CONNECTIONS:
             return None
@@ -415,9 +414,10 @@ class CycleSearch:
         return True
 
     def only_piles_up(self, slot: Slot, queues: Sequence[Any], steps: list[TraceStep]) -> bool:
-        """Return whether each round adds the same messages to a queue, and can take the same ones.
+        """Return whether a queue grows in a way that can go on forever.
 
-        `queues` has the queue's content after successive rounds, and `steps` is the last round.
+        Each round must add the same messages, and find the same messages to receive. `queues` has
+        the queue's content after each round, and `steps` is the last round.
         """
         contents = [[*map(identity, queue)] for queue in queues]
         counts = [*map(Counter, contents)]

@@ -71,7 +71,8 @@ def diagnose(
             cycle, runs = exact.with_model(
                 lambda model: CycleSearch(model, network, budget).run(keep)
             )
-        # Counting states would run the counters as plain ints, which may grow forever.
+        # Skip counting the states if a cycle was found, or if the model has counters. The count
+        # would use plain ints, which may grow forever.
         if cycle is not None or (ledger is not None and ledger.families):
             return Diagnosis(cycle)
         if keep is not None:

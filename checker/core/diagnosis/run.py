@@ -101,7 +101,8 @@ def with_note(
 def log_note(note: str, *, is_only_progress: bool = False) -> None:
     """Log a "still searching" note.
 
-    A `Runtime` must use this too, since its own logging would be taken for the model's and hidden.
-    With `is_only_progress`, the note is omitted wherever a progress line is shown.
+    Code that runs nodes (a `Runtime`) must also log through this function. Otherwise its notes
+    would be hidden as the model's output. With `is_only_progress`, the note is omitted wherever a
+    progress line is shown.
     """
     LOG.warning("note: still searching: %s", note, extra={"is_only_progress": is_only_progress})

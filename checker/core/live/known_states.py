@@ -127,8 +127,7 @@ class KnownObjects(LiveObjects):
         return state
 
     def shared(self, message: Any) -> Any:
-        """Return one shared object for equal messages, since results are cached by a message's
-        `id`.
+        """Return the same object for all equal messages, since caches use a message's `id`.
 
         Only scalars and their tuples need this. Serialization already shares other messages.
         """

@@ -1,9 +1,9 @@
 """Evaluate a network's properties in each state of a random run, with little repeated work.
 
-An *instance* is a property with a node chosen for each parameter, such as `agree(a, b)`. Instances
-that read the same nodes form a *group*. A group is evaluated only when one of its nodes changes,
-and only if it has not passed on those node states before. If an instance seems to fail, its
-property is a *suspect*, and the executor checks it in full.
+An *instance* is a property applied to particular nodes, such as `agree(a, b)`. Instances that read
+the same nodes form a *group*. A group is evaluated only when one of its nodes changes. Node states
+that have passed before are skipped. If an instance seems to fail, the executor checks the whole
+property.
 """
 
 from __future__ import annotations
@@ -194,10 +194,10 @@ class Observer:
         self.seen.add(key)
 
     def require_progress(self, before: Any, state: Any, changed: Sequence[int]) -> None:
-        """Raise Unobservable if steps that touch only nodes lead to the same node states twice.
+        """Raise Unobservable if the run may be taking steps that change nothing.
 
-        Those steps may be changing nothing, so the state may be quiescent. Only a run on snapshots
-        can tell.
+        The sign is that two steps touch only nodes, and leave them in the same states. The network
+        may then be quiescent, but only a run on snapshots can tell.
         """
         count = len(self.slots)
         if before[count:] != state[count:]:
@@ -214,9 +214,9 @@ class Observer:
     ) -> list[str]:
         """Return the properties that fail if the run ends in this state.
 
-        Some apply once no node can act, and others once no fair step is enabled. `untried` has the
-        steps that may still be enabled. `cut_off` has the steps that are enabled but would exceed
-        the model's bounds.
+        Some properties apply once no node can act, and others once no fair step is enabled.
+        `untried` lists the steps that may still be enabled. `cut_off` lists enabled steps that
+        would exceed the model's bounds.
         """
         executor = self.executor
         steps = executor.model.steps

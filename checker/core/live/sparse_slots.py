@@ -1,8 +1,8 @@
 """Hold the state of a large network in a dict, for random runs that do not compile the network.
 
-A *slot* is one named part of the state, such as a node, a channel or a flag. Slots are not listed
-in advance: each exists as soon as a step names it. Two faults normally list all their slots:
-partitions, and crashes within a handler. This file has versions that do not.
+A *slot* is one named part of the state, such as a node, a channel or a flag. Here a slot is created
+when a step first names it. The usual code for partitions and for crashes within a handler lists all
+slots in advance. So this file has its own versions of both.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class SlotNames:
 
 
 class BusyQueues(SlotNames):
-    """The nonempty queues that pass `test` in `layout.shown`, the state that a property sees."""
+    """The names of the nonempty queues that a property sees, filtered by `test`."""
 
     def __init__(self, test: Callable[[Any], bool], layout: Any) -> None:
         super().__init__(test)
@@ -96,8 +96,8 @@ class SparsePartitions(Partitions):
     def act_of(self, move: Move, cause: int) -> Act:
         """Return the function that performs a partition or heal move on a sparse state.
 
-        The compiler's function changes every flag that it is given, so it gets only the move's
-        flags.
+        It wraps the compiler's function, which changes every flag that it is given. So only the
+        flags of this move are passed on.
         """
         action = self.move_action(move, cause)
         assert action is not None

@@ -20,7 +20,7 @@ from .factories import GRAPH, ParamText, convert, expected_types, function_of, p
 
 class Argument(NamedTuple):
     value: object
-    # The text to store for `--set`, if only the annotation can turn it back into `value`.
+    # The `--set` text to store. It is set if reading `value` back needs the type annotation.
     typed_text: str | None = None
     warning: CodedWarning | None = None
 

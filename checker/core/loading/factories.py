@@ -42,7 +42,8 @@ def as_params(texts: Mapping[str, str]) -> dict[str, object]:
 def stored_params(header: Mapping[str, Any]) -> dict[str, object]:
     """Return the `--set` parameters that are stored in the header of a trace or log.
 
-    Annotations may convert only those listed under "typed", which releases up to 0.9 lack.
+    Only the parameters listed under "typed" will be converted to their annotated types. Releases up
+    to 0.9 did not write that list.
     """
     typed = header.get("typed") or ()
     return {k: (ParamText if k in typed else StoredText)(v) for k, v in header["set"].items()}

@@ -96,9 +96,8 @@ class Project:
     def imports(self) -> Iterator[None]:
         """Make the project's modules importable, and restore the caller's afterwards.
 
-        On entry, the caller's modules that clash with `self.modules` or lie in a package of
-        `self.hidden` are set aside. On exit, the user's newly imported modules move from
-        `sys.modules` to `self.modules`.
+        Within the block, the caller's modules are hidden if their names clash or their package is
+        in `self.hidden`. On exit, the user's newly imported modules move to `self.modules`.
         """
         # In a nested block, the modules are already in place.
         if self.is_active:

@@ -204,8 +204,8 @@ def sample(
 def identifying_frame(outermost: FrameType) -> FrameType:
     """Return the frame that identifies a call of user code from one sample to the next.
 
-    That is `outermost`. In an asyncio program it is the checker's step instead, since holding a
-    coroutine's frame would delay finalizers that may close a connection.
+    Normally that is `outermost`. For an asyncio program, it is the checker's frame that runs the
+    step. Holding a coroutine's frame would delay its finalizers, which may close a connection.
     """
     callers = (frame for frame, _ in walk_stack(outermost))
     return next((f for f in callers if f.f_globals.get("__name__") in STEP_MODULES), outermost)
@@ -226,9 +226,9 @@ def user_calls() -> dict[int, list[FrameType]]:
 def user_frames(top: FrameType) -> list[FrameType]:
     """Return the frames of user code that the model has called, outermost first.
 
-    `top` is a thread's innermost frame. A frame counts if the nearest roamcheck frame outside it
-    belongs to one of MODEL_PACKAGES. The result is empty while such code is in a debugger or an
-    import, since that time does not count.
+    `top` is a thread's innermost frame. The model is the roamcheck code in MODEL_PACKAGES and
+    RUNTIME_PACKAGES. The result is empty during debugging or an import, since that time does not
+    count.
     """
     frames: list[FrameType] = []
     is_in_model = False

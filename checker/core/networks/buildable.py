@@ -31,7 +31,8 @@ class BuildableNetwork(System):
     pairing: NodeBinding = field(default=NodeBinding.DISTINCT, kw_only=True)
     # Whether `when_quiescent` is checked on endless cycles, not quiescent states; see `unrest.py`.
     seeks_unrest: bool = field(default=False, kw_only=True)
-    # Whether a search over many graphs chose this one. That search then warns about the graph.
+    # Whether the network's graph was picked by a search over many graphs. If so, warnings about the
+    # graph are left to that search.
     has_drawn_graph: bool = field(default=False, kw_only=True)
     # Warnings about the arguments of the function that built the network.
     param_warnings: tuple[CodedWarning, ...] = field(default=(), kw_only=True)

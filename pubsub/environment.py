@@ -7,10 +7,9 @@ A subscription (a *filter*) needs time to spread, and we cannot see when it has.
 the network *rests*: no message can be delivered, all failures are noticed, and only periodic timers
 run.
 
-* An event is *owed* to a subscriber if it matches a filter that has spread: the network has rested
-  while the subscriber had the filter and was attached in the publisher's tree.
-* An owed event is also *due* if nothing has moved since the last rest, and the subscriber is in
-  that tree now.
+Suppose that the network rests while a subscriber has a filter and is attached in the publisher's
+tree. From then on, matching events are *owed* to that subscriber. An owed event is also *due* if
+the subscriber is in that tree now, and nothing has moved since the last rest.
 """
 
 from __future__ import annotations
@@ -46,7 +45,9 @@ class World:
     # The number of moves that have begun since the last rest, or were still unfinished then.
     unfinished: int = 0
     is_calm: bool = True
-    recovers_at: int = -1  # `rests_again` counts a rest only if at most this many moves are left
+    # The property `rests_again` needs a rest after a move. So it ignores a rest while more than
+    # this many moves are left.
+    recovers_at: int = -1
 
     def client(self, name: str) -> Client:
         return next(c for c in self.clients if c.name == name)
@@ -264,7 +265,8 @@ def link_flap(broker: str, environment: FlappingWorld) -> Change | str:
 def link_back(broker: str, environment: FlappingWorld) -> Change | str:
     """Restore the temporarily failed link from a broker to its parent.
 
-    Unlike a move that the broker chooses, this does not wait until it has noticed other failures.
+    The broker does not choose this move, so it may happen before the broker has noticed other
+    failures.
     """
     flapping = dict(environment.flapping)
     if broker not in flapping:

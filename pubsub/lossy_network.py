@@ -40,10 +40,11 @@ RESET: dict[str, Any] = {
 
 
 class Tally(Node):
-    """A node that records every delivery, in place of the `Judge`.
+    """A node that records every delivered event. It replaces the checker's `Judge` node.
 
-    The `Judge` would record only the first duplicate, and could delay a move. Each move hands the
-    deliveries to the run through `earlier`, so this node stays small and cheap to copy.
+    The `Judge` would record only the first duplicate, and could delay a move. At each move,
+    `recent` replaces `earlier`, where the run collects it. So this node stays small and cheap to
+    copy.
     """
 
     def __init__(self) -> None:

@@ -61,8 +61,9 @@ class Direct(NamedTuple):
 class Participant(Node):
     @classmethod
     def _variant_guards(cls) -> tuple[Any, ...]:
-        """Return the purity checks for the functions that a user has replaced in a bundled
-        protocol.
+        """Return the checks that watch a user's replacement functions for side effects.
+
+        Only a bundled protocol in which the user has replaced functions has any.
         """
         return ()
 
@@ -180,8 +181,9 @@ class Broker(Participant):
     def _construct(
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
-        """Run `__init__`. After a crash, clear the parent and links, since its arguments are
-        stale.
+        """Run `__init__`. After a crash, also clear the parent and the links.
+
+        `__init__` sets them from its original arguments, which are out of date by then.
         """
         result = run_init()
         if not hasattr(self, "_links"):  # `vars` here would turn on slow purity checks in all runs

@@ -34,9 +34,9 @@ UNPROMISED = SimpleNamespace(**{name: marked_copy(name) for name in PROMISES})
 
 
 def optional_properties(promises: object) -> list[Any]:
-    """Return a property for each of `PROMISES`, checked only on request unless in `promises`.
+    """Return the properties named in `PROMISES`. Raises ModelError.
 
-    Raises ModelError.
+    Those in `promises` are checked by default, and the others only on request.
     """
     names = promises.split("+") if isinstance(promises, str) else promises
     if not isinstance(names, list | tuple | Set) or any(name not in PROMISES for name in names):

@@ -95,10 +95,10 @@ def validate_signature(where: str, method: FunctionType, original: FunctionType)
 
 
 def may_be_called(name: str, methods: Iterable[FunctionType]) -> bool:
-    """Return whether the user's source may call the method `name`, which looks like a hook.
+    """Return whether the user's own code may call the method `name`.
 
-    If so, it is no misspelt hook: a helper may be named `on_ack`, and even be looked up by a
-    message's tag.
+    A method named `on_ack` looks like a misspelt hook. But it is a helper if the user calls it,
+    perhaps by a computed name such as `"on_" + tag`.
     """
     files = {method.__code__.co_filename for method in methods}
     use = re.compile(rf"(?<!def )\b{name}\b|\bon_\b|@.*\s+def {name}\b")

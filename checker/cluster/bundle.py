@@ -89,9 +89,9 @@ class BundleBuilder:
     def add_import(self, name: str, is_required: bool = True) -> None:
         """Add the module `name` to the bundle, or record it as a library that executors need.
 
-        The user's modules, other parts of a shipped package, and small pure-Python packages are
-        shipped. Any other module is recorded only if `is_required`, which is false for the imports
-        of a shipped third-party package.
+        The bundle takes the user's modules, other parts of a shipped package, and small pure-Python
+        packages. A library is recorded only if `is_required`. That is false for the imports of a
+        third-party package.
         """
         top = top_level(name)
         if name in self.visited or top in NEVER_SHIPPED:
@@ -152,11 +152,9 @@ class BundleBuilder:
             self.add_import(dotted.removesuffix(".__init__"))
 
     def named_files(self, folders: set[Path]) -> Iterator[Path]:
-        """Yield the files that the strings name, relative to any of `folders`.
+        """Yield the files that strings in the model's code name, relative to any of `folders`.
 
-        The strings are those of the model's code. `patterns` has all of them, as glob patterns.
-        `folder_names` has those that are used as part of a path; if one names a folder, the files
-        below it are yielded too.
+        If a string is used in a path and names a folder, the files below it are yielded too.
         """
         names = [name for name in self.folder_names if is_specific(name)]
         patterns = [pattern for pattern in self.patterns if is_specific(pattern)]

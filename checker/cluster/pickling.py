@@ -115,7 +115,7 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
             self.builder.add_import(top_level(obj.__name__))
         elif isinstance(obj, cached_property):  # holds a lock in Python 3.11
             return cached_property, (obj.func,), {"attrname": obj.attrname}
-        # Such a wrapper is otherwise pickled by name, which would not copy the user's function.
+        # By default an `lru_cache` wrapper is pickled by name, without the user's function.
         elif isinstance(obj, _lru_cache_wrapper) and obj.__module__ in self.by_value:
             return cached_function, (obj.__wrapped__, obj.cache_parameters())
         reduced = super().reducer_override(obj)  # type: ignore[no-untyped-call,unused-ignore]
@@ -124,7 +124,8 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         # CLASS_IDS is cloudpickle's table of the classes that it pickles by value.
         elif isinstance(obj, type) and obj in CLASS_IDS:
             self.class_names[obj] = obj.__qualname__
-            # Python adds this cache when an instance is first copied. It would change the digest.
+            # Drop `__slotnames__`, a cache that Python adds when an instance is first copied. It
+            # would change the digest.
             attributes, _ = reduced[2]
             attributes.pop("__slotnames__", None)
             if "__slots__" in vars(obj) and not issubclass(obj, Enum):

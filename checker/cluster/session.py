@@ -72,7 +72,7 @@ def spark_session(
     Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
     refuse_on_windows("Spark")
-    # PySpark warns even where only Arrow tables are passed. A user's `toPandas` still warns.
+    # PySpark warns about pandas even if we pass only Arrow tables. A user's `toPandas` still warns.
     warnings.filterwarnings(
         "ignore",
         message="PySpark does not yet fully support pandas",
@@ -246,8 +246,8 @@ def start_session(master: str, settings: dict[str, Any], gateway: Gateway | None
         if gateway is not None and (logged := gateway.first_error()):
             summary += f" ({logged})"
         raise EngineSetupError(f"cannot start a Spark session on {master}: {summary}") from None
-    # Silence the traceback that this private server prints when the JVM dies. The next call to
-    # Spark reports the failure, so nothing is lost if the attribute disappears.
+    # Silence the traceback that PySpark's accumulator server prints when the JVM dies. The next
+    # call to Spark reports that failure. The attribute is private, and may disappear.
     with suppress(AttributeError):
         server = session.sparkContext._accumulatorServer
         server.handle_error = lambda *_: None  # type: ignore[method-assign]

@@ -1,11 +1,11 @@
 """Replay a stored execution (a trace) under pdb, so that a `breakpoint()` in user code stops.
 
 A trace does not store the choices made within its steps. Finding them runs handlers several times,
-which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first. Then the
-trace runs once on new, ordinary (*live*) node objects. Their coroutines survive from step to step,
-so pdb's `next` can pass an `await`.
+which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first.
 
-Handlers still may not do I/O, but they are neither profiled nor timed.
+Then the trace runs once on new, ordinary Python objects. Their coroutines survive from step to
+step, so pdb's `next` can pass an `await`. As in a search, handlers may not do I/O. But here they
+are neither profiled nor timed.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ INPUT = input
 
 
 class Rehearsal(NamedTuple):
-    """The random state and the choices with which live objects can repeat a trace, or its start."""
+    """The random state and the choices that repeat a trace, or its first steps."""
 
     random_state: Any  # makes the executor start in the trace's initial state
     steps: list[tuple[int, tuple[int, ...]]]  # the executor's step, and its choices
@@ -201,8 +201,9 @@ def perform(
     name: str | None,
     note_rebuild: Callable[[bool], None],
 ) -> Iterator[bool]:
-    """Run the rehearsed steps, yielding after the start and each step. Then call property
-    `name`.
+    """Run the rehearsed steps, and then evaluate the property `name`.
+
+    Yields once after the start, and once after each step.
     """
     executor = live_lockstep(builder, model).executor
     if (objects := executor.objects) is not None:

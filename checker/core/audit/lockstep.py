@@ -60,9 +60,9 @@ class Claims(NamedTuple):
 
     properties: Collection[str]  # the properties that hold, and the unreachable goals
     found_exception: bool  # if so, a handler that raises contradicts nothing
-    # Returns whether the search skipped some orders of sets or of node starts, so that the tables
-    # may lack outcomes. It is called only on a mismatch, so the answer covers the mismatched step
-    # too.
+    # Returns whether the search skipped some orders of iterating over a set or of starting the
+    # nodes. If so, the tables may lack outcomes. It is a function so that the answer includes the
+    # step being compared.
     skipped_orders: Callable[[], bool] = lambda: False
 
 
@@ -88,7 +88,8 @@ class Lockstep:
         self.counterparts = executor.counterparts(self.model.steps)
         self.initial_rows = [MemoTables.encode(tables, s) for s in self.model.initial_states]
         self.inputs = [input_slots(executor.model, step) for step in executor.model.steps]
-        self.disabled_on: dict[int, list[Any]] = {}  # by step, the latest values of its `inputs`
+        # For each step, the values of its inputs when it was last found disabled.
+        self.disabled_on: dict[int, list[Any]] = {}
         self.taken: set[Hashable] = set()  # the `transition_key` of each step so far
         self.agreed = 0  # the number of steps on which both sides agreed, counting each start
         self.remaining = 0  # the steps that are left in the budget
@@ -159,9 +160,9 @@ class Lockstep:
         return None
 
     def require_disabled(self, state: State, index: int) -> None:
-        """Confirm that a step which the tables omit is disabled for the executor too.
+        """Confirm that the executor cannot take a step that the tables list as disabled.
 
-        Skip the test if the step was last found disabled on the very same objects.
+        The test is skipped if the step's inputs are the same objects as at its last test.
         """
         inputs = [state[slot] for slot in self.inputs[index]]
         if index in self.disabled_on and all(map(is_, inputs, self.disabled_on[index])):
@@ -308,7 +309,11 @@ class Lockstep:
             self.disagree(prop.name, flagged, "this state was never checked")
 
     def is_flagged(self, prop: Property, row: Row) -> bool:
-        """Return whether, in `row`, `prop` is violated, reached or awaiting its response."""
+        """Return whether `prop` is violated in `row`.
+
+        For a goal, true means reached. For a leads-to property, it means that a trigger holds but
+        its response does not.
+        """
         fails = [self.memos[predicate].fails(row) for predicate in prop.predicates]
         if prop.kind is PropertyKind.LEADS_TO:  # triggers and responses alternate
             return (False, True) in zip(fails[::2], fails[1::2], strict=True)

@@ -36,9 +36,9 @@ class NetworkLockstep(Lockstep):
     """A `Lockstep` that also compares nodes. `compiler` must have built the search's model."""
 
     executor: NetworkExecutor
-    # Whether to cache the nodes restored from snapshots. A replay sees each state once, and turns
-    # this off. It then inspects an asyncio program in place, so that the next state can reuse the
-    # program.
+    # Whether to cache the nodes restored from snapshots. A replay turns this off, since it sees
+    # each state once. Without the cache, an asyncio program is inspected in place, and can be
+    # reused for the next state.
     keeps_copies = True
 
     def __init__(
@@ -56,8 +56,8 @@ class NetworkLockstep(Lockstep):
         self.thawed: dict[Any, Any] = {}  # restored copies by snapshot, used only to compare
         self.current: dict[object, Any] = {}  # the snapshot of each node's current `LiveState`
         self.last_row: Row = ()
-        # The slot with the remaining moves is copied from the search if timeouts count as moves.
-        # Only a timeout that changes something counts, and live nodes cannot tell that.
+        # If timeouts count as moves, take the number of remaining moves from the search. A timeout
+        # counts only if it changes something, and live nodes cannot tell whether it did.
         self.borrowed_slot = compiler.slot[BUDGET] if compiler.net.counts_timeouts else None
         if executor.objects is not None:
             executor.objects.on_rebuild = self.require_repeated

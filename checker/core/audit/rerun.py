@@ -38,7 +38,10 @@ TakeOutput = Callable[[], str]  # returns what has been written since its last c
 
 @contextmanager
 def repeated_warnings() -> Iterator[None]:
-    """Show a warning each time, or a discarded try of a step could swallow it."""
+    """Make Python show a warning every time that it is issued.
+
+    Otherwise it might appear only in an attempt at a step whose output is discarded.
+    """
     with warnings.catch_warnings():
         filters = cast(list[tuple[Any, ...]], warnings.filters)
         for index, (action, *conditions) in enumerate(filters):

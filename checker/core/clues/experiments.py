@@ -89,11 +89,11 @@ class Experiments:
         return [value_at(live_node(nodes[name]), path) for name, path in self.reads if nodes]
 
     def best(self, first_steps: Sequence[int]) -> list[Clue]:
-        """Return a clue for each forced test with which the run passes, the most useful first.
+        """Return a clue for each forced test that makes the run pass, the most useful first.
 
-        Tests whose forcing makes the step do more reveal an omission. They come first, the earliest
-        first, as it is nearest to the cause. The other tests may only avoid the situation, and
-        follow with the latest first.
+        If forcing a test makes its step do more, the code probably omitted something. These tests
+        come first, in trace order, since the earliest is nearest to the cause. The others may only
+        avoid the situation, and follow in reverse order.
         """
 
         def rank(trial: Trial, run: Run) -> tuple[bool, bool, int]:
@@ -108,7 +108,10 @@ class Experiments:
         return [experiment_clue(self.case, trial) for trial, _ in found]
 
     def passing(self, first_steps: Sequence[int]) -> Iterator[tuple[Trial, Run]]:
-        """Yield each trial with which the run passes, and that run. Try `first_steps` first."""
+        """Yield each forced test that makes the run pass, together with that run.
+
+        The tests in the steps `first_steps` are tried first.
+        """
         case = self.case
         replica = self.replica
         # Give up if durations were rounded, since the run may be impossible in real time. Give up

@@ -1,10 +1,12 @@
-"""Stores the result rows of a sweep's jobs (checks or random runs) in a local folder.
+"""Stores the results of a sweep (a batch of checks or random runs) in a local folder.
 
-Spark executors that see the folder write their Parquet files into it. Other executors send their
-files to the driver. New rows always go to new files, so a retried job has several rows. Readers
-skip the superseded rows, and `tidy` removes them.
+Each check or run is a *job*, and adds a row to a Parquet file. A Spark executor that sees the
+folder writes its files there. Other executors send their files to the driver.
 
-A *manifest* file records the sweep's inputs. A *span* is adjacent rows with consecutive seeds.
+New rows always go to new files, so a retried job has several rows. One of them counts, and the
+others are *superseded*. Readers skip those, and `tidy` removes them.
+
+A *manifest* file records the sweep's inputs.
 """
 
 from __future__ import annotations
@@ -271,7 +273,7 @@ class LocalStore(Store):
                 self.totals[query][files] = [result]
 
     def file_spans(self, path: Path, table: pa.Table) -> list[Span]:
-        """Return the spans of a file's table, each with the file. Raises FileError."""
+        """Return the file's spans: stretches of rows with consecutive seeds. Raises FileError."""
         find, columns = self.span_query
         table = select(table, columns)
         if {*BOOKKEEPING.names} - {*table.schema.names} or any(
@@ -296,7 +298,8 @@ class LocalStore(Store):
         A retried job has several rows. A result wins over an error, and then the latest attempt
         wins. Raises FileError for a damaged file.
         """
-        # Spans that Spark found do not name their file. Reread those files here to learn it.
+        # When Spark finds superseded rows, it does not name their file. Reread the files in this
+        # process to learn it.
         while unplaced := {span for span, _ in self.stored().superseded if span.file is None}:
             self.memo = None
             results = self.totals[self.span_query]
@@ -348,7 +351,8 @@ class LocalStore(Store):
     @cached_property
     def is_shared(self) -> bool:
         """Whether Spark's driver and executors can all use this folder directly."""
-        # A Connect server's own view of the disk is unknown, and Hadoop misreads these characters.
+        # We cannot tell which disk a Spark Connect server sees. And Hadoop misreads a path with a
+        # colon, a backslash or anything but printable ASCII.
         if (
             self.session is None
             or is_connect(self.session)
@@ -385,16 +389,16 @@ class LocalStore(Store):
                 path.unlink(missing_ok=True)
         with suppress(FileError):  # on a full disk, the rows stay and `rows` skips them
             for path, positions in self.superseded().items():
-                # Replace the file by one with its other rows, if a sweep has written it.
+                # Rewrite the file without its superseded rows, but only if a sweep wrote it.
                 if PART.fullmatch(path.name):
                     if kept := without(read_table(path), positions):
                         self.add_file(encode_table(kept))
                     path.unlink(missing_ok=True)
 
     def export_violations(self) -> None:
-        """Give each file of `jobs/` that has traces a file of the same name in `violations/`.
+        """Copy the traces of each file in `jobs/` to a file of the same name in `violations/`.
 
-        Exported files whose counterpart in `jobs/` is gone are deleted.
+        A copy is deleted if its original is gone.
         """
         names = {path.name for path in self.files("jobs")}
         exported = {path.name for path in self.files("violations")}
@@ -435,7 +439,7 @@ def has_traces(rows: pa.Table) -> bool:
 
 
 def without(table: pa.Table, positions: RangeSet | None, start: int = 0) -> pa.Table:
-    """Drop the rows at these `positions` of a file, in which the table begins at `start`."""
+    """Return the table without the rows at `positions`. Its first row has position `start`."""
     if positions is None:
         return table
     parts = positions.missing(range(start, start + len(table)))

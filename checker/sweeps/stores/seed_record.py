@@ -1,8 +1,9 @@
-"""Records in a sweep's manifest, `sweep.json`, how many random seeds it plans and what draws them.
+"""Records how many random runs a sweep (a batch of runs) plans, in its manifest `sweep.json`.
 
-A sweep is a batch of runs. Fewer runs than planned show that it was killed. The version of
-Hypothesis is recorded because another version draws different runs from the same seed. Those runs
-are still valid, so a mismatch only causes a warning.
+If fewer runs are stored than were planned, the sweep was killed.
+
+The version of Hypothesis is recorded too, because another version draws different runs from the
+same seed. Those runs are still valid, so a mismatch only causes a warning.
 """
 
 from __future__ import annotations

@@ -37,7 +37,7 @@ class FolderMark:
 
 
 def file_identity(path: str) -> tuple[int, ...] | None:
-    """Return a file's inode and change time, this user, and whether it may write the folder."""
+    """Return (inode, change time, our user ID, whether we may write to the file's folder)."""
     try:
         status = os.stat(path)
     except OSError:

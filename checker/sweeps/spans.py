@@ -128,7 +128,10 @@ class StoredJobs:
         return sum(not span.is_search for span in self.firsts.values())
 
     def missing_searches(self, planned: int) -> int:
-        """Return how many searches lack a row, if each incomplete exploration needs `planned`."""
+        """Return how many random searches lack a row.
+
+        Each incomplete exploration should be followed by `planned` searches.
+        """
         explorations = (span for span in self.firsts.values() if not span.is_search)
         searched = sum(not span.is_complete and not span.has_failed for span in explorations)
         return max(0, planned * searched - self.searches)

@@ -32,10 +32,11 @@ class Build(NamedTuple):
 
 
 class KeepingBuilder(NetworkBuilder):
-    """A builder that caches its models, and starts each search on the first model.
+    """A builder that caches compiled models, and starts each search on the earliest of them.
 
-    Use it only if `Sampling.can_keep_models` is true. Each search sees the same series of models as
-    with a new builder, because steps that trigger a rebuild are never memoized.
+    A search still goes through the same models as with a new builder. That is because a step that
+    triggers a recompilation is never memoized. Use this class only if `Sampling.can_keep_models` is
+    true.
     """
 
     def __init__(self, system: BuildableNetwork) -> None:

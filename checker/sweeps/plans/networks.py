@@ -61,9 +61,9 @@ class NetworkSearch(WarmSearch):
     def search(self, options: SamplingOptions) -> Result | None:
         result = super().search(options)
         executors = self.memory.executors or {}
-        # Search again with new executors if a node state may have been missing from their caches.
-        # Such a state is rebuilt by replaying inputs, and too many replays change how nodes are
-        # run. Earlier seeds could thus have affected this result.
+        # Repeat the search with empty caches if earlier seeds may have affected its result. They
+        # can if a node state was missing from an executor's cache. The executor then rebuilds the
+        # state by replaying inputs, and after too many replays it runs nodes differently.
         objects = (executor.objects for executor in executors.values())
         if any(each.repeated_inputs or len(each.states) >= GRACE_STATES for each in objects):
             self.memory.executors = None
@@ -250,10 +250,10 @@ def model_inputs(
 
 
 def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:
-    """Return the model loaded with the first, middle or last point, whichever loads first.
+    """Load the model with one sample point, to test that it loads at all, and return it.
 
-    If all three fail, the model itself is at fault, and the first error is raised. A point that
-    kills a forked trial process is skipped, and another point is tried.
+    The first, middle and last points are tried. If all three fail, the model itself is at fault,
+    and the first error is raised. A point is skipped if it kills a forked trial process.
     """
 
     def load(index: int) -> System:

@@ -1,11 +1,11 @@
-"""Verifies that the results in a folder come from the sweep (set of jobs) that it claims to hold.
+"""Verifies that the result rows in a folder belong to the sweep (set of jobs) stored there.
 
-A restored cache or a careless copy can put one sweep's passing rows beside another's manifest (its
-file of settings). So each row has a *key*, a hash of its job's inputs, and the manifest lists the
-planned keys. The keys of single seeds are derived from those.
+A restored cache or a careless copy can bring in another sweep's passing rows. So each row has a
+*key*, a hash of its job's inputs. The folder's manifest (its file of settings) lists the expected
+keys. A seed's key is derived from its configuration's key.
 
-Of a *span* (adjacent rows with consecutive seeds), only the first and last rows are tested. That
-suffices since rows are copied as whole files, and hashing millions of seeds would be slow.
+Hashing millions of seeds would be slow. So in a *span* (adjacent rows with consecutive seeds), only
+the first and last rows are tested. That suffices, since rows are copied as whole files.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class PlannedJobs(TypedDict, total=False):
 
     keys: list[str]  # of the exhaustive checks, or of a hunt's configurations
     settings: list[object]  # the options that are hashed into each seed's key
-    seed_stop: int  # all seeds that this sweep has ever requested are lower
+    seed_stop: int  # one more than the highest seed that this sweep has ever requested
 
 
 def planned_jobs(manifest: Mapping[str, Any]) -> PlannedJobs | None:

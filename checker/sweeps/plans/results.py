@@ -28,11 +28,12 @@ MAX_LISTED = 5_000
 MAX_LISTED_PER_CONFIGURATION = 10
 MAX_ERRORS_PER_CONFIGURATION = 10  # the most errors that a large sweep lists
 MAX_UNMERGED_TABLES = 64
-# With the parameters and the world, these columns name a probability job that has no result.
+# If a job that computes probabilities has no result, these columns identify it, together with its
+# parameters and link assumptions.
 UNSOLVED_NAMES: Final = ("place", "protocol", "readings", "radio", "loss")
 WARNING_COLUMNS: Final = ("warnings", "warning_codes", "warning_subjects")
-# For each list column, the field by which its items are grouped. The search with each group's
-# shortest trace is listed. `verdicts` is needed for reached goals, which are not in `traces`.
+# Maps a list column to the field that groups its items. For each group, the results list the search
+# with the shortest trace. Reached goals are only in `verdicts`, not in `traces`.
 KINDS = {"traces": "cause", "verdicts": "property"}
 
 
@@ -83,9 +84,9 @@ def count_searches(table: pa.Table) -> Counter[Outcome]:
 def notable_rows(table: pa.Table) -> pa.Table:
     """Return the rows of all exhaustive checks, and of each configuration's notable searches.
 
-    Notable are the first errors, the first search with each exit code, and the shortest of each
-    group in KINDS. A tie goes to the lowest seed, so the choice does not depend on how the rows are
-    split.
+    These searches are notable: the first few with errors, the first with each exit code, and the
+    one with the shortest trace for each cause or property. The lowest seed wins a tie, so the
+    choice does not depend on how the rows are split.
     """
     import pyarrow.compute as pc
 
@@ -125,9 +126,9 @@ def json_results(
 ) -> Iterator[Row]:
     """Yield the JSON result of each of `jobs` (default: all) in order, with its "searches".
 
-    A result's exit code is the worst among the configuration's exhaustive check and random
-    searches. `judge(number)` returns the entries that the user's pass criteria override. The
-    results are sorted through a temporary file, so that only their offsets are in memory.
+    A result gets the worst exit code of its exhaustive check and its random searches. It is then
+    updated with `judge(number)`, which applies the user's pass criteria. A temporary file holds the
+    results while they are sorted, to save memory.
     """
     columns = [
         *("job", "number", "seed", "params", "world", "result", "error", "exit_code", "seconds"),

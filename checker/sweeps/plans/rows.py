@@ -71,8 +71,8 @@ class JobLimits:
     def sampling(self, seed: int) -> SamplingOptions:
         """Return the options of one random search.
 
-        `compare=0` skips the breadth-first search for the length of a shortest counterexample. Only
-        seed 0 tries deviations from the default schedule, since every seed would try the same ones.
+        `compare=0` skips the extra search that measures a shortest counterexample. Only seed 0
+        tries small changes to the default schedule, since every seed would try the same changes.
         """
         return SamplingOptions(
             self.strategy,
@@ -232,7 +232,7 @@ def exception_columns(error: Exception) -> JobRow:
 
 
 class GateFacts(NamedTuple):
-    """The facts, besides warnings, by which a stored check can later be judged in strict mode."""
+    """What a stored check needs, besides its warnings, to be judged later in strict mode."""
 
     doubts: Sequence[str] = ()  # the labels of the warnings that fail strict mode
     unlisted: Sequence[tuple[str, str]] = ()  # (label, text) of `notices` that are not `warnings`

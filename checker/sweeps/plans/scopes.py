@@ -190,9 +190,9 @@ def plan_scopes(
 
 
 def estimate_seconds(scope: Scope, is_lossy: bool) -> float:
-    """Guess a job's duration from the factor by which each size multiplies the states.
+    """Guess a job's duration from the numbers of brokers, subscribers, filters and events.
 
-    It only orders the jobs, so that the longest does not start last.
+    The guess only orders the jobs, so that the longest does not start last.
     """
     brokers, subscribers, filters, events = scope.sizes
     sizes = 25.0 ** (brokers - 2) * 30.0 ** (subscribers - 1) * 10.0 ** (filters + events - 2)

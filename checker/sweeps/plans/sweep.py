@@ -174,8 +174,8 @@ def explorations(plan: SweepPlan, store: Store) -> Iterator[Job]:
     spans = store.stored().firsts.values()
     numbers = {span.job: span.number for span in spans}
     explored = {span.number for span in spans if not span.is_search}
-    # An exploration's row may be lost in a damaged file. Its number is then recovered from the rows
-    # of its random searches, with these seeds.
+    # If a damaged file has lost an exploration's row, its random searches still have the
+    # configuration's number. These are the seeds with which to look them up.
     seeds = {span.seeds.start for span in spans if span.number not in explored}
     taken = set(numbers.values())
     unused = (number for number in count() if number not in taken)

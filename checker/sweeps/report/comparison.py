@@ -31,10 +31,10 @@ ALIKE_COLUMNS = queries.ALIKE.split(", ")
 def compare_protocols(
     database: Connection, asked: Row
 ) -> tuple[Row | None, dict[tuple[str, ...], TraceKey]]:
-    """Return both protocols' violations by kind of change, and the keys of their traces.
+    """Return the comparison of two protocols, and the keys of their violations' traces.
 
-    The keys are indexed by configuration and property. Return (None, {}) if no two protocols pair
-    up.
+    The comparison groups violations by kind of change, such as fixed or broken. The keys are
+    indexed by configuration and property. Return (None, {}) unless two protocols form pairs.
     """
     sides = select(database, queries.SIDES)
     if len(sides) != 2:
@@ -60,7 +60,10 @@ def compare_protocols(
 
 
 def status(row: Row, side: str, exception: Row | None) -> str:
-    """Return a property's status on one side. `exception` is the pair's row of NO_EXCEPTION."""
+    """Return a property's status under the "first" or "second" protocol, as `side` says.
+
+    `exception` is the pair's row for the property NO_EXCEPTION, if either protocol raised.
+    """
     verdict = row[f"{side}_verdict"]
     ending = row[f"{side}_ending"]
     if verdict in ("violated", "not-applicable"):

@@ -74,7 +74,8 @@ class Table(NamedTuple):
 
 
 class Curve(NamedTuple):
-    found: list[int]  # the seeds run until each new cause or kind of failure, ascending
+    # For each new cause or kind of failure, how many seeds had run when it appeared. Ascending.
+    found: list[int]
     seeds: int
 
     def corners(self) -> list[tuple[int, int]]:

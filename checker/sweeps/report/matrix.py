@@ -1,7 +1,7 @@
 """Builds a table that compares models: a row for each, and a column for each set of assumptions.
 
-A cell lists the properties that fail. Lest readers assume that all others hold, it also says which
-passed an exhaustive check, which only passed random runs, and which were never tested.
+A cell lists the properties that fail. The other properties need not hold, so the cell also says how
+each fared: it passed an exhaustive check, passed only random runs, or was never tested.
 """
 
 from __future__ import annotations

@@ -55,8 +55,8 @@ class SparkReader:
             keys = broadcast(self.session.createDataFrame(table))
             is_job = expr("number = of_number AND seed <=> of_seed")
             jobs = self.jobs
-            # Select by the column "job" first. It is the only filter that Spark applies before
-            # removing duplicate rows, a step that would otherwise shuffle every trace of the sweep.
+            # Filter on the column "job", since Spark applies only that filter before it removes
+            # duplicate rows. Otherwise the removal would shuffle every trace of the sweep.
             chosen = jobs.join(keys, is_job, "semi").select("job")
             violations = jobs.join(broadcast(chosen), "job", "semi").selectExpr(
                 "job", "number", "seed", "inline(traces)"

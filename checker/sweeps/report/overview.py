@@ -427,7 +427,7 @@ def violation_rates(summary: CheckSummary) -> list[dict[str, Any]]:
 
 
 def varied_first(causes: Sequence[Row]) -> list[Row]:
-    """Reorder `causes`: first the top cause of each protocol and property, then each second one…"""
+    """Return `causes` in round-robin order, taking one from each (protocol, property) in turn."""
     seen = Counter[tuple[str | None, str]]()
     ranked = []
     for cause in causes:

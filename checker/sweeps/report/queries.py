@@ -74,8 +74,8 @@ def outcomes(groups: str) -> str:
 SCENARIO_VERDICTS = f"""
     SELECT {SCENARIO_GROUPS}, property, {VERDICT_COUNTS} FROM ({BEST_VERDICTS}) AS best
     GROUP BY {SCENARIO_GROUPS}, property ORDER BY {SCENARIO_GROUPS}, property"""
-# The explorations that have exactly one counterpart under another protocol. A sweep numbers them in
-# the order in which the protocols were named, so side 1 is the first protocol.
+# Selects pairs of explorations that differ only in their protocol. Side 1 is the protocol that the
+# user named first, since its exploration has the lower number.
 PAIRED = f"""
     SELECT * FROM (
         SELECT number AS paired, protocol AS side_protocol, {ALIKE},
@@ -192,9 +192,9 @@ HUNT_SIZES = """
            sum(CASE WHEN blame = 'inherited' THEN jobs ELSE 0 END) AS inherited,
            sum(coalesce(steps, 0)) AS steps
     FROM work WHERE searched GROUP BY number, {size} ORDER BY number, {size}"""
-# Counts the seeds and findings (rows with a null `seed`) for each kind of failure. `leading_seeds`
-# counts the seeds in which it is the first failure, unless the base protocol has it too, since
-# those are never shrunk. That count reads `work`, since rows of release 0.5.0 have no verdicts.
+# Counts the seeds and findings for each kind of failure. `leading_seeds` counts the seeds that
+# could be shrunk for it: it is their first failure, and the unmodified protocol does not share it.
+# First failures come from `work`, since rows of release 0.5.0 have no verdicts.
 HUNT_FAILURES = """
     SELECT number, property, conjunct, suspected,
            sum(jobs) FILTER (WHERE searched) AS seeds, min(seed) AS first_seed,
@@ -212,7 +212,8 @@ HUNTS_WITH_VERDICTS = "SELECT DISTINCT number FROM verdicts WHERE searched"
 HUNT_FINDINGS = """
     SELECT * FROM jobs WHERE seed IS NULL AND error IS NULL ORDER BY number, shrunk_seed, job"""
 HUNT_PAIRS = "SELECT number, pair FROM pairs WHERE pair IS NOT NULL ORDER BY number, seed"
-# Convergence times by network size: the lower median, and the slowest with its lowest seed.
+# For each network size: the median convergence time (the lower of two), the slowest time, and the
+# lowest seed that took that long.
 HUNT_CONVERGENCE = """
     SELECT number, nodes, seeds, min(convergence) FILTER (WHERE 2 * so_far >= seeds) AS median,
            slowest, min(seed) FILTER (WHERE convergence = slowest) AS seed

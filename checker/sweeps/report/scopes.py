@@ -123,7 +123,7 @@ def scope_entry(number: int, configuration: Row, scope: str, stored: JobRow | No
 
 
 def verdict_text(prop: Row, is_trusted: bool) -> str:
-    """Return one of VERDICTS. Unless `is_trusted` (the job had no error), "holds" is undecided."""
+    """Return one of VERDICTS. "holds" needs `is_trusted`, which means the job had no error."""
     if prop["verdict"] in ("violated", "comes-about", "never"):
         return display_status(prop["verdict"])
     if prop["verdict"] == "holds" and is_trusted:
@@ -235,8 +235,9 @@ def remarks(scopes: Sequence[Row]) -> Iterator[str]:
 
 
 def verdict_groups(scopes: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
-    """Yield (verdict, scopes, properties), grouping properties with a verdict in the same
-    scopes.
+    """Yield (verdict, scopes, properties) as texts, one triple for each group of properties.
+
+    The properties in a group have that verdict in exactly the same scopes.
     """
     names = dict.fromkeys(name for row in scopes for name in row["verdicts"])
     for verdict in VERDICTS:

@@ -1,8 +1,8 @@
 """Decides whether a sweep (checks of many configurations) passes, from its stored results.
 
-A `Gate` holds the user's criteria: whether warnings fail (strict mode), and which are accepted.
-Jobs know no gate, and store all that any gate needs. So a later `report` or `--resume` may apply
-other criteria.
+A `Gate` holds the user's pass criteria: whether warnings fail the sweep (strict mode), and which
+warnings are accepted. The stored results do not depend on these criteria. So a later `report` or
+`--resume` may apply different ones.
 """
 
 from __future__ import annotations
@@ -203,7 +203,7 @@ class SweepVerdict:
         return self.gate.unused(self.notices)
 
     def configuration_json(self, number: int) -> Row:
-        """Return the keys of one configuration's JSON result that the gate changes."""
+        """Return the entries of a configuration's JSON result that depend on the pass criteria."""
         if self.gate == Gate():
             return {}
         own = self.configurations[number]
@@ -336,10 +336,10 @@ def by_number(rows: Iterable[JobRow]) -> dict[int, Configuration]:
 
 
 def drop_refuted(scopes: Sequence[Configuration]) -> None:
-    """Drop each warning that something never happens, if it happens in another passing scope.
+    """Drop the warnings that another network size (scope) disproves, as the `check` command does.
 
-    A scope is all networks of one size. For example, a move may be impossible only in the smallest
-    networks. The `check` command gives no warning for that either.
+    For example, a small scope may warn that a move never happens. That warning is dropped if the
+    move happens in a larger scope that passes.
     """
     closed = [each for each in scopes if each.code is ExitCode.HOLDS]
 

@@ -69,9 +69,9 @@ def run_on_spark(
     deadline: float = inf,
 ) -> None:
     """Add the rows of the batches' jobs to the store, as their tasks end."""
-    # If rows live only in Spark's cache, a recomputed task must give the same rows, so tasks may
-    # not stop early. Waves are also large then: each one lengthens the query plan, and small ones
-    # would save no rows from a kill.
+    # Spark may recompute the rows of a `CachedStore`, and must get the same rows again. So its
+    # tasks may not stop early. It also gets large waves, since each wave lengthens the query plan,
+    # and a kill loses all cached rows anyway.
     is_cached = isinstance(store, CachedStore)
     queue = TaskQueue(batches, may_stop_early=not is_cached)
     waves: dict[Action[Receipts], list[Task]] = {}
@@ -91,9 +91,9 @@ def run_on_spark(
                 on_progress(f"{done:,} of {total:,} jobs, {running:,} running{retried}")
                 known = sum(tasks.total for tasks in progress.values())
                 store.watch.poll(TaskProgress(done=done, total=known, running=running))
-                # Executors may have joined, so raise `slots` to the number of running tasks. One
-                # poll can count a slot twice, so take the lower of two. Save the number for the
-                # next stage, which may start after Spark has released idle executors.
+                # Raise `slots` if more tasks are running, as executors may have joined. A poll can
+                # count a slot twice, so use the lower of two polls. The store keeps the number,
+                # since Spark may release idle executors before the next stage.
                 slots = store.slots = max(slots, min(running, running_before))
                 running_before = running
                 size = slots * TASKS_PER_SLOT if is_cached else ceil(slots / WAVES_PER_CLUSTER)

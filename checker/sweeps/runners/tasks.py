@@ -93,7 +93,7 @@ class TaskQueue:
     def task_seconds(self, first: Batch, slots: int) -> float:
         """Return how long the task that begins with the batch `first` should take."""
         if self.seconds_left < inf and not self.may_stop_early and not self.finished_seconds:
-            return 0  # one job, since nothing would stop a task whose estimate is far too low
+            return 0  # run just one job: the estimate is untested, and the task cannot stop early
         shares = slots * TASKS_PER_SLOT
         others = (self.remaining_cost - first.cost) * self.slowdown()
         remaining = len(first) * self.seconds_per_job(first) + others
@@ -143,11 +143,11 @@ class TaskQueue:
 
 
 def longest_first(batches: Iterable[Batch]) -> list[Batch]:
-    """Return the batches by falling cost. Jobs without a cost estimate of their own are scattered.
+    """Return the batches, the costliest first. Jobs with only the default cost are shuffled.
 
-    Neighbours in a parameter grid take similar times, so the slow ones would end up in one task.
-    Taking every n-th job fails for a parameter with n values. So the order is by the fractional
-    part of index * GOLDEN_RATIO, which has no period and spreads neighbours evenly.
+    Neighbours in a parameter grid take similar times, so without a shuffle one task would get all
+    the slow jobs. The shuffle sorts by the fractional part of index * GOLDEN_RATIO. Unlike taking
+    every n-th job, that also works if a parameter has n values.
     """
 
     def rank(entry: tuple[int, Batch]) -> tuple[float, float]:

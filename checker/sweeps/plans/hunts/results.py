@@ -85,7 +85,7 @@ class Tally:
     # Node attributes that kept growing while a run repeated one move. Maps (configuration,
     # attribute) to the highest number of repeats.
     still_growing: Counter[tuple[int, str]] = field(default_factory=Counter)
-    has_old_rows: bool = False  # whether some seed has no facts that this release can read
+    has_old_rows: bool = False  # whether some row is too old to say what its seed tested
     findings: list[JobRow] = field(default_factory=list)
 
     @property
@@ -133,7 +133,7 @@ class Tally:
     def notes_on(self, number: int) -> list[str]:
         notes = sorted(text for owner, text in self.notes if owner == number)
         has_failed = any(kind.number == number for kind in self.failures)
-        # The note matters only to a pass.
+        # Mention node attributes that kept growing only if no seed has failed.
         if (growing := self.growing_in(number)) and not has_failed:
             notes.append(growth_note(growing, min(growing.values())))
         return notes
@@ -162,7 +162,7 @@ class Tally:
                 leading._replace(property=entry["property"], conjunct=entry["why"])
                 for entry in row["verdicts"]
             )
-            for kind in {leading, *listed}:  # the rows of 0.5.0 list none
+            for kind in {leading, *listed}:  # `listed` is empty in rows of release 0.5.0
                 self.add_failures(kind, row["seed"], count=1)
         for row in table_rows(seeds.filter(seeds["error"].is_valid())):
             assert row["seed"] is not None
@@ -282,9 +282,10 @@ def tally_tables(tables: Iterable[pa.Table]) -> Tally:
 
 
 def stored_threshold(row: JobRow) -> Row | None:
-    """Return a finding's threshold: with how many repeats of one move it fails, and it passes.
+    """Return how often one move must be repeated to cause a finding's failure.
 
-    Return None if the failure does not need many repeats.
+    The result has a count that fails and a count that passes. It is None if the failure does not
+    need many repeats.
     """
     if row.get("fails_with") is None:
         return None
@@ -294,7 +295,7 @@ def stored_threshold(row: JobRow) -> Row | None:
 def finding_files(row: JobRow) -> dict[str, str]:
     """Return the texts of a finding's scenario and traces, by file name.
 
-    An unproven failure has no trace, nor has one of a protocol with an injected bug.
+    There is no trace if the failure is only suspected, or if the protocol has an injected bug.
     """
     files = {}
     if row["scenario_text"] is not None:  # a user's model needs none: its trace has the graph

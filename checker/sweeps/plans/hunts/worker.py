@@ -130,7 +130,7 @@ class SeedWorker(SeedRunner, Generic[R, F]):
     def hunter(self, number: int) -> SeedHunter[R, F]: ...
 
     def hunter_for(self, number: int, seed: int) -> SeedHunter[R, F]:
-        """Return the hunter whose run of this seed goes into the row."""
+        """Return the object that makes this seed's random run."""
         return self.hunter(number)
 
     @abstractmethod
@@ -226,9 +226,10 @@ class HuntWorker(SeedWorker[BrokerRun, SeedFinding]):
         }
 
     def pair_columns(self, number: int, seed: int) -> JobRow:
-        """Return the column that compares this seed's costs in a variant and in its base protocol.
+        """Return the column that compares this seed's costs in a modified and the original
+        protocol.
 
-        The worker computes it, because a report must not run a variant's code.
+        The worker computes it, because a report must not run the user's code.
         """
         if self.message_size is None or seed not in self.paired_seeds.get(number, ()):
             return {}

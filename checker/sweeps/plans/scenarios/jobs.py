@@ -94,8 +94,9 @@ def plan_scenarios(
 ) -> SweepPlan:
     """Return the plan of a sweep. `asked` describes its options. Raises UsageError.
 
-    Logs a warning if a scenario was saved from a failure of a protocol, variant or mutant that the
-    sweep omits. `has_gate` suppresses that, because the caller then lists all warnings at the end.
+    A scenario may have been saved from one protocol's failure. If the sweep omits that protocol (or
+    its modified version), a warning is logged. With `has_gate` it is not, because the caller lists
+    all warnings at the end.
     """
     limits.validate()
     require_unassigned()

@@ -137,7 +137,7 @@ def config_columns(config: ScenarioConfig, readings: str, has_rate: bool = False
     """Return a configuration's value on each axis."""
     assume = config.assume
     radio = assume.radio
-    if has_rate:  # a rate of loss replaces the budget, and makes a reliable radio lossy
+    if has_rate:  # with a loss rate, no count of losses applies and no radio is reliable
         radio = "silent" if radio == "reliable" else radio
     elif radio != "reliable":
         radio += f":{config.scenario.free.losses}"

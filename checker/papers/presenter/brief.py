@@ -67,7 +67,8 @@ class Relevance:
             return Topic.ROUTES in self.topics and self.concerns(change.subscriber)
         if isinstance(change, NodeChange):
             if change.slot == change.subscriber == step.arguments.get("to"):
-                return False  # the headline has this receipt, unless client links are instant
+                # The step's headline already says that the subscriber received the event.
+                return False
             return change.topic in {*self.topics, Topic.LOSSES} and self.concerns(change.subscriber)
         return not isinstance(change, DrawnChange)  # keep the fields that a user has added
 

@@ -33,7 +33,7 @@ from roamcheck.spec.state import Broker, Subscriber
 
 LOSS_PROPERTIES = ("delivered", "eventual-delivery")
 ROUTE_PROPERTIES = ("routing-converged", "no-routing-loop", "no-stranded-event", *LOSS_PROPERTIES)
-# For each property, the field that it checks in the broker that a violation names.
+# For each property, the broker field that it checks.
 FIELDS = {
     **dict.fromkeys(("routing-converged", "one-next-hop", "same-matching"), ".routing"),
     **dict.fromkeys(("hop-count-exact", "timestamp-bound"), ".timestamps"),
@@ -139,9 +139,10 @@ class ScenarioInvestigation(Investigation):
         return not is_receipt and super().carries(content)
 
     def fates(self) -> list[Fate]:
-        """Return what became of the event's copies, keeping the most telling case of each kind.
+        """Return what became of the event's copies, such as being evicted from a queue.
 
-        The result is cached, since both the clues and the explanation need it.
+        Each kind of outcome is listed once. The result is cached, since both the clues and the
+        explanation need it.
         """
         assert self.subject is not None
         key = "fates", self.subject.subscriber, self.subject.event
@@ -217,10 +218,10 @@ class ScenarioInvestigation(Investigation):
 
     @cached_property
     def wrong_route(self) -> tuple[str, int, int] | None:
-        """Return the broker whose wrong route is to blame, and the indices of the first and last
-        state with that route.
+        """Find the wrong route that is to blame; return (broker, first state, last state).
 
-        For a lost event, this is the last broker that the event reached while its route was wrong.
+        The two state indices span the time with that route. If an event was lost, blame the last
+        broker that had a wrong route when the event arrived.
         """
         end = self.trace.length
         if self.trace.property not in ROUTE_PROPERTIES or "subscriber" not in self.values:

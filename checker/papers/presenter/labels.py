@@ -27,10 +27,8 @@ IN_FLIGHT: dict[str | None, str] = {
 
 
 def readings_label(config: ScenarioConfig) -> str:
-    """Return the name of the preset that equals the configuration's readings (interpretations of
-    ambiguous pseudocode), or "mixed" if none does.
-    """
-    # The choices that the protocol's own paper fixes override every preset.
+    """Return the name of the preset whose readings the configuration uses, or "mixed" if none."""
+    # If the protocol's own paper settles a reading, that choice overrides every preset.
     printed = KNOWN_PROTOCOLS[config.protocol].printed()
     has_overlay = config.scenario.overlay is not None
     sets = {name: named_set(name, has_overlay).with_values(printed) for name in NAMED_SETS}
@@ -38,9 +36,7 @@ def readings_label(config: ScenarioConfig) -> str:
 
 
 def readings_text(config: ScenarioConfig) -> str:
-    """Describe the readings (interpretations of ambiguous pseudocode): their preset's name, or how
-    they differ from the paper as printed.
-    """
+    """Describe the readings by their preset's name, or by how they differ from the paper."""
     label = readings_label(config)
     if label != "mixed":
         return label

@@ -68,10 +68,10 @@ def own_changes(slot: str, old: object, new: object) -> Iterator[SlotChange]:
 
 
 def changed_beliefs(old: Subscriber, new: Subscriber) -> Iterator[str]:
-    """Yield a line for each change in a subscriber's `overwritten`.
+    """Yield a line for each change that a user's handler makes to a checker-maintained field.
 
-    The checker maintains some fields itself. If the user's handlers assign to one, their value goes
-    to `overwritten`. Properties still read the checker's value, which the line calls "the record".
+    Such an assignment is stored apart, in the subscriber's `overwritten`. Properties still read the
+    checker's value, which the line calls "the record".
     """
     before, after = dict(old.overwritten), dict(new.overwritten)
     for name in sorted(before | after):

@@ -1,12 +1,14 @@
-"""Prove by induction that the two ends of each link agree on the way to a subscriber s.
+"""Prove by induction that two linked brokers agree on the way to a subscriber s.
 
-This is the `arrow` invariant of the repaired protocol: either exactly one end routes to s over the
-link, or one message that reverses the route is in flight. The *joiner* of a link is the end that
-opened it. It *greets* the other end, the *host*, with a BMIG message.
+This is the `arrow` invariant of the repaired protocol. Either exactly one broker routes to s over
+the link, or one message that reverses the route is in flight.
+
+The broker that opens a link is its *joiner*, and the other is its *host*. The joiner's first
+message, BMIG, is called the greeting.
 
 The real handlers run symbolically on a broker with one to four neighbours, for every message about
-s. A step changes only that broker and its channels. So the far end of a link is abstracted to a
-`LinkEnd`, and a channel to one letter per message (`message_letter`).
+s. A step changes only that broker and its channels. So a neighbour is reduced to a few flags
+(`LinkEnd`), and each message in flight to one letter (`message_letter`).
 """
 
 from __future__ import annotations
@@ -121,9 +123,10 @@ def link_end(i: ArrowBroker, z: BrokerId) -> LinkEnd:
 def message_letter(m: Message) -> str:
     """Abstract a message to one letter, or to "" if it is irrelevant to the subscriber s.
 
-    T: TURN, which reverses the route to s. C, O, -: a broker-migration message (BMIG) that lists s
-    among its children, among the others or not at all. c: a claim, a subscription message that also
-    reverses the route. d: other data on s.
+    * T: TURN, which reverses the route to s.
+    * C, O, -: a greeting (BMIG) that lists s among its children, among the others, or not at all.
+    * c: a claim, a subscription message that also reverses the route.
+    * d: other data on s.
     """
     match m:
         case Turn():
@@ -190,7 +193,7 @@ def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: 
         return "a broker that sends data on s knows s"
     if not sender.heard and "T" in in_flight:
         return "a broker that sends TURN has a next hop for s"
-    # A receiver without a next hop must get one from a greeting that precedes every TURN.
+    # If the receiver has no next hop, a greeting must give it one before any TURN arrives.
     announcements = [index for index, code in enumerate(in_flight) if code in "CO"]
     if (
         not receiver.heard
@@ -202,9 +205,7 @@ def _violated_knowledge_conjunct(sender: LinkEnd, receiver: LinkEnd, in_flight: 
 
 
 def violated_broker_conjunct(i: ArrowBroker) -> str | None:
-    """Return the invariant conjunct that broker `i`'s next hop for subscriber s1 violates, if
-    any.
-    """
+    """Check broker `i`'s next hop for subscriber s1. Return the violated conjunct, or None."""
     y = i.direction(S1)
     if y in NEIGHBOURS and i.role(cast(BrokerId, y)) is None:
         return "a next hop is a greeted neighbour, s or lost"
@@ -213,11 +214,11 @@ def violated_broker_conjunct(i: ArrowBroker) -> str | None:
 
 @cache
 def link_states(i: LinkEnd) -> tuple[tuple[LinkEnd, str, str], ...]:
-    """Return every (far end, outgoing messages, incoming messages) that satisfies the link
-    invariant together with the near end `i`.
+    """Return every state of a link that the invariant allows, given its near end `i`.
 
-    Each direction is a string with one letter for each message in flight. An end has no `role`
-    until it sends or receives the link's greeting, and cannot route over the link before that.
+    A state is (far end, outgoing messages, incoming messages), with one letter per message. An end
+    has no `role` until it sends or receives the link's greeting, and cannot route over the link
+    before that.
     """
     in_flight = [
         "".join(letters) for n in range(MAX_IN_FLIGHT + 1) for letters in product(LETTERS, repeat=n)
@@ -479,8 +480,8 @@ def _cases_for(layout: ScenarioLayout, shape: BrokerShape) -> Iterator[ProofCase
 
     for z in near[:1]:
         for kind in MESSAGE_KINDS:
-            # `code` is the letter that must be first in the incoming channel, or "" if channels
-            # leave this message out.
+            # The message can be delivered only if its letter, `code`, is first in the incoming
+            # channel. An irrelevant message has the code "".
             code = message_letter(make_message(kind, oracle=None))
             after_delivery = [
                 (far, outgoing, incoming.removeprefix(code))
@@ -534,11 +535,12 @@ MESSAGE_KINDS = (
 
 
 def make_message(kind: str, oracle: Oracle | None) -> Message:
-    """Build a message of `kind` about subscriber s1, with symbolic numbers, or 1 without an oracle.
+    """Build a message of `kind` about subscriber s1. Its numbers are symbolic if there is an
+    oracle.
 
-    `t` is the sequence number of s1. `base` is the number to which a SUB or UNS applies; 0 makes it
-    a claim, which also reverses the route to s1. A BMIG lists s1 among its children (C), among the
-    others (O) or not at all.
+    Otherwise they are 1. `t` is the sequence number of s1, and `base` the earlier number that a SUB
+    or UNS builds on. A "claim" also reverses the route to s1. "BMIG (C)" lists s1 among its
+    children, and "BMIG (O)" among the others.
     """
     t = 1 if oracle is None else positive_symbol("t", oracle)
     base = 1 if oracle is None else positive_symbol("base", oracle)

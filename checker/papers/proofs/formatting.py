@@ -103,9 +103,8 @@ def cause_of(proof: Proof) -> str:
     """Return why the attempt has not proved its property, or "" if it has."""
     if isinstance(proof.reached, Witness):
         where = f"{proof.protocol} violates {proof.property} in {proof.reached.scenario}"
-        # A violation with values comes from a property, and its text says what was expected. One
-        # without values is a mismatch with the proof's simplified model, and its text says what
-        # went wrong.
+        # A property's violation has values, and its text says what was expected. A mismatch with
+        # the proof's simplified model has no values, and its text says what went wrong.
         violation = proof.reached.violation
         return f"{where}; expected: {violation}" if violation.values else f"{where}: {violation}"
     if proof.counterexamples:
@@ -133,7 +132,9 @@ def verdict_details(proof: Proof) -> str:
 
 
 def verdict_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
-    """Yield one row of the summary for each group of properties with one protocol and outcome."""
+    """Yield the summary's verdict rows. Properties with the same protocol and outcome share a
+    row.
+    """
     has_several = len({p.protocol for p in proofs}) > 1
     groups: dict[tuple[str, str, str], list[str]] = {}
     for p in worst_first(proofs):

@@ -89,7 +89,7 @@ class StepCounterexample:
     """A counterexample to induction: a concrete step that breaks the induction hypothesis."""
 
     property: str
-    violates_property: bool  # False if only its strengthening is violated
+    violates_property: bool  # False if only an auxiliary invariant is violated
     reaction: str
     violation: Violation
     model: Model
@@ -301,8 +301,10 @@ def misrouted_message(
 
 
 def message_bound_violation(m: Message, clocks: Mapping[SubscriberId, int]) -> Violation | None:
-    """Return a violation if a hop count h in message `m` is too low, or a sequence number t exceeds
-    its subscriber's send counter in `clocks`. Strengthens `timestamp-bound`.
+    """Check the numbers in message `m`, and return a violation or None.
+
+    No hop count may be too low. No sequence number may exceed its subscriber's send counter in
+    `clocks`. The proof of `timestamp-bound` needs this auxiliary invariant.
     """
     for s, t, h, min_hops in message_timestamps(m):
         if t > clocks[s]:

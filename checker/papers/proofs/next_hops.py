@@ -78,11 +78,12 @@ def round_violation(timed: TimedMember, now: int) -> str | None:
 
 
 def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | None:
-    """Return None if `hop`, the parent of `follower`, ranks above it; else the violated conjunct.
+    """Check that `follower` ranks below its parent `hop`. Return the violated conjunct, or None.
 
-    Brokers rank by newer heartbeat round (`newest`), then better leader, then earlier acceptance. A
-    parent that is a leader has no next hop, so it cannot be on a cycle. It need only know the
-    current round, `now`, with a leader at least as good, if its follower knows that round.
+    Brokers rank by newer heartbeat round (`newest`), then better leader, then earlier acceptance.
+
+    A parent that is a leader cannot be on a cycle, so its rule is weaker. If the follower knows the
+    current round `now`, the parent must know it too, with the same leader or a better one.
     """
     child = follower.member
     parent = hop.member
@@ -102,7 +103,7 @@ def rank_violation(follower: TimedMember, hop: TimedMember, now: int) -> str | N
 
 
 def sender_violation(sender: TimedMember, beat: Heartbeat, now: int) -> str | None:
-    """Return the violated conjunct if an in-flight heartbeat is ahead of its sender or stale.
+    """Check an in-flight heartbeat against its sender. Return the violated conjunct, or None.
 
     `beat` must belong to the current round `now`. `sender` must know that round, with the same
     leader or a better one.
@@ -241,8 +242,10 @@ def symbolic_broker(oracle: Oracle, name: BrokerId, hop: BrokerId) -> TimedMembe
 
 
 def end_period(timed: TimedMember, now: int, misses: int, oracle: Oracle) -> TimedMember:
-    """Advance a broker to the next heartbeat period, assuming that it has no round or election to
-    start. `now` is the current round and `misses` the number of missed heartbeats tolerated.
+    """Return the broker's state in the next heartbeat period.
+
+    Abandon the symbolic path if the broker must first start a round or an election. `now` is the
+    current round, and `misses` the number of missed heartbeats tolerated.
     """
     member = timed.member
     # A leader has no next hop. It must have started this round, and never misses one.

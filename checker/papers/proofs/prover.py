@@ -6,12 +6,11 @@ only if `witness.py` also finds a real execution, and otherwise `not-inductive`.
 For the repaired protocol, `mft-pubsub-r`, `unbounded/` adds proofs for any number of brokers. They
 are about a simplified model, and are reported only if the real handlers match it in test scenarios.
 
-The handlers run only on small inputs, chosen to reach every case of the bundled handlers. A user's
-changed handlers may have further cases, such as a full queue, so they get at best the verdict
-`unknown`.
+The proofs use small inputs that reach every case of the bundled handlers. A user's changed handlers
+may have further cases, such as a full queue. So their best verdict is `unknown`.
 
-A result is reused for another protocol that has the same handlers, and agrees on the *readings*
-(interpretations of ambiguous pseudocode) that those handlers consulted.
+*Readings* are interpretations of ambiguous pseudocode. Two protocols share a proof if they have the
+same handlers and agree on the readings that the proof used.
 """
 
 from __future__ import annotations
@@ -131,10 +130,10 @@ class Prover:
         is_mutated = self.mutant is not None and protocol in protocols_of(MUTANTS[self.mutant])
         if self.variant is not None or is_mutated or assignment_problem():
             return True
-        if protocol == REPAIRED:  # its abstract protocol takes no readings
+        if protocol == REPAIRED:  # its simplified model does not vary with the readings
             return readings not in NAMED_SETS.values()
-        # The remaining proofs run the handlers with any readings. But the proof about heartbeats
-        # models only leaders that are ranked by name, not by age.
+        # The other protocols' proofs work with any readings, with one exception. The heartbeat
+        # proof assumes that leaders are ranked by name, not by age.
         return protocol == OVERLAY and readings.priority != "name"
 
     def prove(

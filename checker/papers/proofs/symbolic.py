@@ -164,14 +164,14 @@ class Lazy(Sequence[T], Generic[T]):
 
 
 class _PathCondition:
-    """A conjunction of comparisons, with its cached extensions."""
+    """The comparisons assumed on a path so far. It caches the result of adding one more."""
 
     __slots__ = ("branches", "literals")
 
     def __init__(self, literals: tuple[Literal, ...]) -> None:
         self.literals = literals
-        # For each further comparison: this condition with it true, and with it false. None means
-        # infeasible.
+        # Maps a comparison to two extended conditions: one where it is true, one where it is false.
+        # An infeasible extension is None.
         self.branches: dict[Atom, tuple[_PathCondition | None, _PathCondition | None]] = {}
 
 

@@ -132,8 +132,8 @@ class Transfer:
 
     @cached_property
     def witnesses(self) -> Mapping[str, Witness | NoWitness]:
-        # With `--world real`, each end of a link detects its failure separately. If only that
-        # setting showed the mismatch, search for a violation with it too.
+        # If the mismatch appeared only with `--world real`, search for a violation with that
+        # setting too. There, each end of a link detects a failure separately.
         mismatch = self.refinement.mismatch
         return find_witnesses(
             self.names,

@@ -195,9 +195,7 @@ class LocalStep:
 
 @dataclass(frozen=True)
 class SlotMap:
-    """Says which parts (slots) of a state hold channels or returned messages, and which names are
-    valid in them.
-    """
+    """Says which parts (slots) of a state hold messages, and which names a message may use."""
 
     layout: ScenarioLayout
     declared: DeclaredNames
@@ -249,8 +247,9 @@ class Universe:
 
     @cached_property
     def local_steps(self) -> tuple[LocalStep, ...]:
-        """The steps to check, without symmetric duplicates, each paired with every broker that it
-        touches.
+        """The steps to check, each listed once per broker that it touches.
+
+        Symmetric duplicates are left out.
         """
         return tuple(
             LocalStep(step, focus) for step in self.model.steps for focus in self._foci(step)
@@ -314,12 +313,12 @@ class Universe:
         return tuple(seen)
 
     def overlays_for(self, step: Step) -> tuple[Overlay, ...]:
-        """Return one broker topology (overlay) from each group that `step` cannot tell apart.
+        """Return the broker topologies (overlays) in which `step` must be checked.
 
-        Two overlays are in one group if the step accesses the same parts of the state in both. For
-        a migration, merge or turn (the reversal of a next hop), b1 must also have the same parent.
-        For a turn, b1 must have the same pending turn and links too. Any other difference affects
-        only the topology after the step. Overlays in which the step is disabled are left out.
+        The step must be enabled in them. If it behaves alike in several, only one is returned.
+        "Alike" means that it accesses the same parts of the state. For a step that changes a
+        parent, b1's parent must match too. For a "turn", so must b1's pending turn and links. Other
+        differences affect only the topology after the step.
         """
         migrates = step.action in ("migrate", "merge", "turn")
         # The step cannot tell overlays apart, so any one will do.
@@ -539,8 +538,8 @@ class Universe:
         # Anonymous entries have no owner, so any set of them is a valid table.
         if not self.protocol.names_subscribers:
             return subsets(tuple(Entry(f, z, NOBODY) for f in FILTERS for z in hops))
-        # `bounded` is set for the proof that no stored timestamp exceeds its subscriber's send
-        # counter. That proof covers only tables with one filter, a limit that `SCOPE` reports.
+        # The proof of `timestamp-bound` sets `bounded`. It covers only tables with one filter, a
+        # limit that `SCOPE` reports.
         filters = FILTERS[:1] if self.bounded else FILTERS
         s1_choices = [[None, *(Entry(f, z, S1) for z in hops)] for f in filters]
         # Messages are mostly about s1, so s2 needs only to be unrouted, remote or local.

@@ -84,8 +84,8 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
             getattr(state, variable)[key] = value
         else:
             getattr(state, variable)[key] += value
-        # Any copy marks the event as published, so that the invariant forbids losing it. That
-        # includes an event which the subscriber need not get, such as its own.
+        # If a copy of the event exists, mark the event as published, so that the invariant forbids
+        # losing it. Do so even if the subscriber need not get the event, e.g. its own.
         if variable in COPIES:
             state.is_published = True
     # Drop the messages on failed links. A real channel keeps them until the sender notices the
@@ -149,8 +149,8 @@ class View:
         yield from (Fact("link", (i, z)) for z in broker.neighbours)
         yield Fact("attached", i, s in broker.subscribers)
         yield Fact("queued", i, broker.queue(s).count(self.event))
-        # If client links deliver instantly, they have no channel. The broker itself then holds what
-        # it has sent to s since s left unnoticed.
+        # An instant client link has no channel. If subscriber s has left unnoticed, the events sent
+        # to it are therefore stored in the broker.
         yield Fact("last_hop", i, self.copies(s, broker.in_flight_to(s)))
         yield Fact("arrival", i, broker.arrival(s))
         hop = broker.direction(s)
@@ -277,10 +277,10 @@ class View:
     # ---- conclusions -----------------------------------------------------------------------------
 
     def why_not_at_rest(self, state: State, vector: real.State) -> str | None:
-        """Check `state`, the abstraction of the real quiescent state `vector`. Return a problem, or
-        None.
+        """Return why `state` does not match the real, quiescent state `vector`, or None if it does.
 
-        `state` must be quiescent too, and must have the subscriber attached if `vector` does.
+        The abstract `state` must be quiescent too. If the subscriber is attached in `vector`, it
+        must be attached in `state`.
         """
         for step, brokers in protocol.pending(state):
             call = AbstractStep(step, brokers)

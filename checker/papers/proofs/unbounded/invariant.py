@@ -15,8 +15,9 @@ Condition = Callable[[State], bool]
 
 
 def arrows(state: State, x: Node, y: Node) -> int:
-    """Return 1 if x's next hop is y, plus 1 for each message from x that will make x the next hop
-    of y.
+    """Count the arrows between x and y: x's next hop, and x's messages that reverse the route.
+
+    The next hop counts if it is y. A message counts if it will make y route through x.
     """
     return (state.next_hop[x] == y) + state.turns[x, y] + state.bmig_c[x, y]
 

@@ -22,10 +22,10 @@ from .state import LOST, SUBSCRIBER, Node, State, Step, is_broker, when
 
 
 def turn(state: State, i: Node, z: Node, t: int) -> None:  # l.1
-    """Point broker i's route to s at z, a neighbour or SUBSCRIBER, and tell the old next hop.
+    """Make z the next hop from broker i to subscriber s, and send TURN to the old next hop.
 
-    s has attached beyond z with sequence number t. If i is the broker of s with a number at least
-    as new, i keeps its route and sends the reversal (TURN) back to z.
+    z is a neighbour or SUBSCRIBER. It reports that s has attached on its side, with sequence number
+    t. If s attached to i itself at least as recently, i keeps its route and sends TURN back to z.
     """
     y = state.next_hop[i]
     if y == z:  # l.2

@@ -108,7 +108,7 @@ class Refinement:
     mismatch: Mismatch | None = None
     divergence: Mismatch | None = None  # an endless execution; it leaves the safety proofs valid
     unfinished: str | None = "not started"  # why the check decided nothing
-    # For each abstract step, the number of distinct matched transitions that have used it.
+    # For each abstract step, the number of distinct valid transitions that used it.
     exercised: Counter[str] = field(default_factory=Counter)
 
     @property
@@ -174,7 +174,9 @@ class AbstractGraph:
         return self.images[facts]
 
     def matches(self, transition: tuple[int, int, int]) -> bool:
-        """Return whether, in (source, steps, target), the steps can lead from source to target."""
+        """Return whether the abstract protocol allows `transition`: the ids (source, steps,
+        target).
+        """
         if transition in self.matched:
             return True
         source, sequence, target = transition
@@ -255,7 +257,10 @@ class RefinementSearch(MemoizedSearch):
         return tuple([image(tuple(filter(None, map(getitem, facts, row)))) for facts in self.facts])
 
     def map_step(self, index: int, before: Row, after: Row) -> tuple[int, ...]:
-        """Return, for each view, the id of the sequence of abstract steps for a real transition."""
+        """Translate a real step into abstract steps, and return the ids of those sequences.
+
+        There is one sequence for each view, a (subscriber, event) pair.
+        """
         step = self.model.steps[index]
         takes = step.footprint.takes
         channel = None if takes is None else before[takes]
@@ -265,8 +270,8 @@ class RefinementSearch(MemoizedSearch):
             message = None if channel is None else values[channel][0]
             overlays = values[before[self.overlay]], values[after[self.overlay]]
             calls = [view.calls(step, message, *overlays) for view in self.views]
-            # Termination requires that no node's step maps to a change of topology. The exception
-            # is a heartbeat, which can really change the links.
+            # The termination proof requires that a node's step never maps to a change of topology.
+            # Heartbeats are exempt, since they can really change the links.
             if step.kind.is_node_step and overlays[0].links == overlays[1].links:
                 assert not any(call.step in MOBILITY for sequence in calls for call in sequence)
             self.sequences[key] = tuple(self.abstract.sequences[sequence] for sequence in calls)

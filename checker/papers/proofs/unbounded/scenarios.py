@@ -67,13 +67,13 @@ def own_scenarios() -> Iterator[Scenario]:
 
 
 def quick_scenarios() -> Iterator[Scenario]:
-    """Yield scenarios that take seconds, and in which every relevant mutant fails."""
+    """Yield scenarios that take only seconds, yet expose every relevant mutant (planted bug)."""
     yield from map(load_scenario, QUICK)
     yield from own_scenarios()
 
 
 def all_scenarios() -> Iterator[Scenario]:
-    """Yield the bundled scenarios, and one for each isomorphism class within `ENUMERATED`."""
+    """Yield the bundled scenarios, and all scenarios within `ENUMERATED`, up to renaming."""
     yield from map(load_scenario, bundled_scenarios())
     yield from own_scenarios()
     for number, candidate in enumerate(enumerate_scenarios(ENUMERATED), 1):
@@ -83,9 +83,9 @@ def all_scenarios() -> Iterator[Scenario]:
 def configurations(
     scenario: Scenario, readings: Readings, variant: Variant | None
 ) -> Iterator[ScenarioConfig]:
-    """Yield the scenario's configurations for the worlds "ideal" and "real" (see `--world`).
+    """Yield the scenario's configurations for `--world ideal` and `--world real`.
 
-    A protocol option in `readings` overrides the scenario's if it differs from the paper's.
+    Options in `readings` that differ from the paper override the scenario's own options.
     """
     chosen = readings.as_dict(REPAIRED, by_messages=scenario.overlay is not None)
     changed = {name: value for name, value in chosen.items() if value != PRINTED.value(name)}
@@ -108,7 +108,7 @@ def why_skipped(config: ScenarioConfig) -> str | None:
 
 
 def why_too_faulty(config: ScenarioConfig) -> str | None:
-    """Return the fault of the scenario that the assumptions exclude, or None."""
+    """Return a fault in the scenario that the proof's assumptions rule out, or None."""
     scenario = config.scenario
     free = scenario.free
     if config.assume.radio != "reliable" or config.assume.in_flight != "returned":

@@ -72,7 +72,8 @@ class State:
     # The sequence number in the channel's TURN. The invariant allows only one TURN per channel.
     turn_number: Table[Pair, int] = variable(1, 2)
     bmig_c: Table[Pair, bool] = variable(False, 2)  # the link's first message says: s is reachable
-    bmig_o: Table[Pair, bool] = variable(False, 2)  # it says: s is known, but not reachable
+    # The link's first message says: s is known, but not reachable.
+    bmig_o: Table[Pair, bool] = variable(False, 2)
     # The copies of e that are addressed to s:
     pubs: Table[Pair, int] = variable(0, 2)  # between two brokers
     queued: Table[Node, int] = variable(0, 1)  # in Q(s)

@@ -65,9 +65,9 @@ MAX_NEIGHBOURS = 3  # SENDER, plus a different next hop for each of the two subs
 # or None until the joiner's BMIG arrives. Only on SENDER's link do handlers tell HOST from JOINER.
 ROLES = (HOST, JOINER, None), (HOST,), (HOST, None)
 QUEUES = (), (EVENT,), (OTHER_EVENT, EVENT), (EVENT, OTHER_EVENT)
-# The least value of each symbol. t and u occur in messages, T(s) is the broker's sequence number
-# for s, and A(s) the number with which s attached. A(s) = 1 is not stored, so it is a separate
-# state.
+# The least value of each symbol. t and u occur in messages. T(s) is the broker's sequence number
+# for s, and A(s) the number with which s attached. A(s) starts at 2, since a broker stores no entry
+# for 1; that case is checked separately.
 MINIMUM = {"t": 1, "u": 1, "T(s1)": 1, "T(s2)": 1, "A(s1)": 2, "A(s2)": 2}
 
 
@@ -256,10 +256,11 @@ def differences(view: View, i: ArrowBroker, given: Input, *, explain: bool) -> l
 def broken_premises(
     i: ArrowBroker, sends: Sequence[Any], s: m.SubscriberId, awaited: set[m.BrokerId]
 ) -> Iterator[str]:
-    """Yield each assumption of `broker_states` and `inputs` that a step has broken.
+    """Yield each way in which a step breaks what `broker_states` and `inputs` assume.
 
-    Comparing abstract states would not reveal such a break. `i` is the broker after the step, and
-    `awaited` the neighbours whose BMIG, the first message on a link, has yet to arrive.
+    For example, the broker must still know subscriber s. Comparing abstract states would miss such
+    a break. `i` is the broker after the step. `awaited` holds the neighbours whose first message
+    (BMIG) has yet to arrive.
     """
     hop = i.direction(s)
     if hop is None or i.number(s) <= 0:

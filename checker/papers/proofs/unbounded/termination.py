@@ -1,16 +1,16 @@
 """Prove that the simplified protocol terminates once links and the subscriber stop moving.
 
 Each item of pending work, such as a message in flight, has a rank: a tuple of natural numbers,
-compared lexicographically. Z3 shows that each step removes an item, and that any item it adds or
-raises ranks lower than the removed one. So the multiset of ranks, the *measure*, decreases.
+compared lexicographically. Z3 shows that each step replaces an item with items of lower rank, if
+any. So the multiset of ranks, the *measure*, decreases. The steps may come in any order: no
+fairness is assumed.
 
-Two facts are not checked by Z3. Finitely many brokers hold finitely many items. And finite
-multisets over a well-founded order have no infinite descending chain (Dershowitz and Manna).
+Two facts are not checked by Z3. Finitely many brokers hold finitely many items. And a finite
+multiset of ranks cannot decrease forever (Dershowitz and Manna).
 
-The steps may come in any order: no fairness is assumed. But the links must form a forest. By
-`one_arrow_per_link`, each link has either a next hop over it or a message in flight that reverses a
-route (TURN). In a ring, the subscriber's broker points at the subscriber, which leaves too few next
-hops. So a TURN would circle for ever.
+The links must form a forest. Each link has either a next hop over it, or a message in flight that
+reverses a route (TURN). A ring has too few next hops for its links, since one broker points at the
+subscriber. So a TURN would circle forever.
 """
 
 from __future__ import annotations
@@ -119,10 +119,15 @@ class Work:
 def turn_rank(state: State, frame: Frame, x: Node, y: Node) -> Rank:
     """Return the rank of the TURN from x to y, which falls whenever a broker passes it on.
 
-    The rank is: how old the TURN's sequence number is, whether the broker at which the subscriber
-    attached with that number is ahead, and how many brokers are ahead. Forwarding lowers the third
-    part. If the subscriber's broker sends the TURN back with its own number, the first or second
-    part falls.
+    The TURN's sequence number identifies one attachment of the subscriber. The rank has three
+    parts:
+
+    * the age of that attachment;
+    * whether its broker is on y's side of the link;
+    * the number of brokers on y's side.
+
+    Forwarding lowers the third part. If the subscriber's broker sends the TURN back with its own
+    number, the first or second part falls.
     """
     t = state.turn_number[x, y]
     is_homeward = frame.is_ahead[x, y, frame.owner[t]]
@@ -221,10 +226,10 @@ def descent(taken: Sequence[Items], anywhere: Sequence[Items]) -> z3.BoolRef:
 
 
 def instances(premise: z3.BoolRef, terms: Sequence[Node]) -> z3.BoolRef:
-    """Return a weaker premise, with each universal quantifier replaced by its instances on `terms`.
+    """Return a weaker premise, in which each "for all" ranges only over `terms`.
 
-    A quantifier with more variables than `terms` is dropped. If Z3 chooses the instances, it
-    sometimes exceeds its limit on an easy goal.
+    This helps Z3, which sometimes exceeds its limit if it must choose the instances itself. A
+    quantifier with more variables than `terms` is dropped.
     """
     if z3.is_and(premise) or z3.is_or(premise):
         parts = [instances(part, terms) for part in premise.children()]
@@ -274,6 +279,7 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
         if step in MOBILITY:
             continue
         verb, claim = stays if step == change_filters else falls
-        afterwards = z3.And(keeps_link, fit, claim)  # the same frame serves the next step
+        # `Frame`'s facts must still hold after the step.
+        afterwards = z3.And(keeps_link, fit, claim)
         cases = [z3.Implies(path, restater(after)(afterwards)) for path, after in transitions(step)]
         yield Obligation(f"{step.name} {verb} the measure", premises, z3.And(cases))

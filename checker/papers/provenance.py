@@ -1,12 +1,10 @@
-"""Record in a saved scenario which changed protocol failed on it.
+"""Note in a saved scenario which version of the protocol failed on it.
 
-A random search saves a failing scenario as a TOML file. The failure may need a *variant* (a
-protocol with the user's changes) or a *mutant* (a protocol with one deliberate bug). A later check
-that leaves out that change gets a warning.
+A random search saves a failing scenario as a TOML file. The failure may need a *variant* (the
+user's changes) or a *mutant* (a deliberate bug). A later check without that change gets a warning.
 
-Reading a scenario must import no code, so its field `protocol` names the unchanged protocol (the
-*base*). The variant and mutant are named only in its free-text field `source`, which every release
-can read.
+The change is named only in the free-text field `source`, which every release can read. The field
+`protocol` names the unchanged protocol, since reading a scenario must import no code.
 """
 
 from __future__ import annotations

@@ -93,9 +93,7 @@ class ScenarioSystem(System):
 
     @property
     def unlimited_losses(self) -> str | None:
-        """A phrase on random message loss for the result's heading, or None if losses are
-        limited.
-        """
+        """A phrase for the result's heading if any number of messages may be lost, or else None."""
         return None if self.random_losses is None else "random messages{kinds} on arrival"
 
     def settings(self) -> dict[str, Any]:

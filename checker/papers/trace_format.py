@@ -225,8 +225,9 @@ class ScenarioRecording(Recording):
 
     def digest(self, state: State) -> str:
         if self.header.variant is not None and not self.header.needs_version_4:
-            # Up to 0.5.0, a variant's writes went straight into the fields that the properties
-            # read. Apply them there, so that the digest matches the old trace's.
+            # Up to release 0.5.0, the user's code could overwrite the subscriber fields that
+            # properties read. Such writes are now stored apart. Apply them, so that the digest
+            # matches the old trace's.
             values: Any = state
             state = tuple(as_overwritten(v) if is_overwritten(v) else v for v in values)
         return self.digester(self.as_recorded(state))
@@ -355,10 +356,10 @@ def _header_data(header: Header) -> dict[str, JSON]:
 
 
 def _readings_data(header: Header) -> dict[str, JSON]:
-    """Return the readings (interpretations of ambiguous pseudocode) to store in the header.
+    """Return the chosen interpretations of ambiguous pseudocode (readings), for the header.
 
-    Readings that later releases added are omitted where they follow the paper. Rewriting an older
-    trace then leaves it unchanged.
+    A reading that old releases lacked is omitted if it follows the paper. An old trace is thus
+    written back unchanged.
     """
     late = {reading.name: reading.printed for reading in ALL_READINGS if reading.omit_if_printed}
     applicable = header.readings.as_dict(header.protocol, header.scenario.overlay is not None)

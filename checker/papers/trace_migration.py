@@ -1,15 +1,15 @@
 """Keep trace files from old releases replayable.
 
-A *legacy* trace has no `world` (preset of assumptions) in its header, as in release e5db5db. It
-differs in two more ways, which are translated so that its steps and state hashes still match:
+A *legacy* trace, as from release e5db5db, lacks the key `world` in its header. Two other
+differences need translating:
 
-* The assumption `notice = apart` (each end notices a link's failure separately) applied only to
-  links between brokers. It is read as `BROKERS_APART`.
-* In the protocol mft-pubsub-r, brokers and route-reversal (TURN) messages did not store the
-  sequence number with which a subscriber arrived. Comparisons ignore those numbers.
+* `notice = apart` says that each end of a link notices a failure separately. It used to apply only
+  between brokers, so it is read as `BROKERS_APART`.
+* The protocol mft-pubsub-r now stores the sequence number with which a subscriber arrived, in
+  brokers and in TURN messages. Legacy traces lack these numbers, so comparisons ignore them.
 
-A replay may still diverge because the model was fixed later. `find_correction` names such a fix.
-The fix `REPEATED_UNS` also affects other traces up to release 0.4.
+A replay may still diverge because a bug in the model was fixed later. `find_correction` names the
+fix. One fix, `REPEATED_UNS`, also affects other traces up to release 0.4.
 """
 
 from __future__ import annotations
@@ -100,8 +100,8 @@ def find_correction(assume: Assumptions, step: Step, message: Message | None) ->
 def may_repeat_uns(before: State, after: State) -> bool:
     """Return whether the fix `REPEATED_UNS` may affect the step from `before` to `after`.
 
-    It may if a subscriber without filters left has sent a message. Only the states show that, since
-    on a link without delay the subscriber answers within another node's step.
+    It may if a subscriber sends a message after dropping all its filters. The states are compared
+    because a subscriber can send during another node's step, if its link has no delay.
     """
     return any(
         old.asked and not old.wants and not new.wants and new.sent > old.sent

@@ -1,6 +1,6 @@
-"""Declare the method through which the asyncio support implements `sweep --deviations`.
+"""Declare the hook for `sweep --deviations`, which the support for asyncio programs implements.
 
-That option searches the schedules that differ from a program's default schedule.
+That option runs a program under schedules that differ from its default one.
 """
 
 from __future__ import annotations

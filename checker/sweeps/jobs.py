@@ -58,7 +58,9 @@ class ReportsDeaths(ABC):
 
 
 class KeepsModels(ABC):
-    """A job function that keeps more caches between jobs if nothing else runs in its process."""
+    """A job function that can cache more between jobs, once told that it has its process to
+    itself.
+    """
 
     @abstractmethod
     def take_process(self) -> None: ...
@@ -79,7 +81,7 @@ class Batch:
     The `Job` for each seed is created only in the process that runs it.
     """
 
-    job: Job  # with `seeds`, a template that has the key of the exhaustive search
+    job: Job  # the only job or, with `seeds`, the template for each seed's job
     seeds: range | None = None  # not empty
     settings: tuple[object, ...] = ()  # further inputs to each seed's key
 
@@ -97,7 +99,7 @@ class Batch:
         return len(self) * self.job.cost
 
     def part(self, start: int, stop: int | None) -> Batch:
-        """Return a slice of at least one job."""
+        """Return the batch of the jobs from `start` to `stop`. The range must not be empty."""
         return self if self.seeds is None else replace(self, seeds=self.seeds[start:stop])
 
 

@@ -1,8 +1,8 @@
 """Show the built-in property `terminates` under its current name in reports.
 
-Stored results and JSON use an older name for it. A user's own property may have that name too, and
-a report does not load the model to find out. So the sweep's manifest (its file of settings) records
-which stored name means `terminates`.
+Stored results use an older name for it. But that name could also belong to a user's own property,
+and a report does not load the model to find out. So the sweep's manifest (its file of settings)
+records which stored name means `terminates`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from roamcheck.nodes.errors import ModelError
 
 T = TypeVar("T")
 STORED_NAME = "stored name of terminates"  # a key of the manifest's "asked"
-# The keys whose values are names of properties, or have such names as their own keys.
+# The keys of a record under which property names occur, as values or as nested keys.
 NAME_KEYS = ("property", "properties", "conjunct", "judged_runs", "verdicts")
 
 

@@ -297,7 +297,10 @@ class InterleavingSearch:
             self.runs.append(reorderings)
 
     def happens_before(self, run: RecordedRun) -> Iterator[tuple[int, int]]:
-        """Yield the event pairs whose order is fixed: send and receive, and dependent moves."""
+        """Yield the pairs of events that must stay in order.
+
+        A send precedes its receive. A scripted move follows the moves that it depends on.
+        """
         # The event that performs each scripted move of the scenario, by the move's id.
         moves = {
             dict(self.model.steps[event.step].arguments).get("move"): e
@@ -394,11 +397,11 @@ class InterleavingSearch:
         return None if event.consumed is None else kind(run.sent[event.consumed].message)
 
     def can_break_link(self, goal: InFlight, event: RunEvent, channel: tuple[str, str]) -> bool:
-        """Return whether the event may take down the link that must fail for the goal to be met.
+        """Return whether the event may break the link that the goal needs to fail.
 
-        That is the link that the goal names, or the link of `channel`, which carries the goal's
-        message. Return True if the goal requires neither. True may be wrong for a migration, since
-        the link that it breaks depends on the order of events.
+        The goal may name that link, or mean the link of `channel`. If no link needs to fail, return
+        True. For a migration, True is only a guess: the order of events decides which link it
+        breaks.
         """
         step = self.model.steps[event.step]
         links = [
@@ -413,10 +416,10 @@ class InterleavingSearch:
     def same_timestamp_formulas(
         self, reorderings: Reorderings, goal: SameTimestamp
     ) -> Iterator[z3.BoolRef]:
-        """Yield formulas under which the goal's two kinds of message reach one broker with equal t.
+        """Yield a formula for each way in which one broker can receive both of the goal's messages.
 
-        The last formula accepts any swap of two events, since a new order may produce messages that
-        this run lacks.
+        The two messages must have the same sequence number t. A final formula accepts any swap of
+        two events, since a new order may produce new messages.
         """
         run, _, included, position = reorderings
         arrivals: dict[tuple[str, int], list[tuple[str, int]]] = {}  # (broker, t): (kind, event)

@@ -1,13 +1,11 @@
 """Limit how many moves may overlap in the exhaustive search of small networks (a *scope*).
 
-A move is an action of the environment, such as a migration. Each move spends part of an `Allowance`
-that is stored in the state. The allowance is renewed once the network is idle or, with `--pending`,
-once few messages are pending.
+A move is an action of the environment, such as a migration. Each state stores an `Allowance` of
+moves. It is refilled once nothing is pending or, with `--pending`, once little is.
 
-Publishing is usually free: there are only a few events, and each is published again only once no
-node or message holds it. But a user's protocol may answer an event with an *echo*: a message, such
-as a credit, that does not name the event. Echoes could then pile up in a channel without end, so
-publications get their own allowance.
+Publishing usually needs no limit, since an event is published again only after it has left the
+network. But a user's protocol may answer an event with an *echo*: a message that does not name the
+event, such as a credit. Echoes could pile up without end, so publications are then limited too.
 """
 
 from __future__ import annotations
@@ -46,10 +44,10 @@ NOTHING = Allowance(moves=0, publications=0)
 
 
 class AllowanceRules:
-    """The rules that renew or withdraw a state's allowance after each step.
+    """The rules that update the allowance after each step.
 
-    A state gets the full allowance unless it is marked LOADED, meaning that too much is pending. A
-    LOADED state keeps what is left of its allowance, or loses it all under `--pending`.
+    The allowance is refilled unless too much is pending (the mark LOADED). With `--pending`, it
+    also drops to zero while too much is pending.
     """
 
     def __init__(self, scope: Scope, max_publications: int | None, mark: Marks) -> None:

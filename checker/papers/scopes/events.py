@@ -84,9 +84,10 @@ def same_matching(event: str) -> Iterator[str]:
 
 
 def memory_property(layout: ScenarioLayout, events: EventNames, config: ScenarioConfig) -> Property:
-    """Return the property that quiescent nodes hold only events that wait for a subscriber.
+    """Return a property that checks that nodes forget old events.
 
-    Any other held event may never finish, and the search could then never reuse its name.
+    Once the network is quiescent, a node may hold an event only if it still waits for a subscriber.
+    Otherwise the search might never be able to reuse the event's name.
     """
 
     def remembered(nodes: tuple[Any, ...]) -> Violation | None:
@@ -102,9 +103,9 @@ def memory_property(layout: ScenarioLayout, events: EventNames, config: Scenario
 
     brokers = tuple(layout.broker.values())
     groups: list[tuple[int, ...]] = [(slot,) for slot in layout.subscriber.values()]
-    # With custody (a copy is kept until the subscriber's receipt) or a user's broker class, a
-    # broker may rightly keep an event that waits at another broker. Otherwise each broker is
-    # checked alone, which needs fewer memoized results.
+    # Check the brokers together if one may rightly keep an event that waits at another. That
+    # happens in protocols that keep a copy until the subscriber confirms it, and may in a user's
+    # broker class. Otherwise check each broker alone, which caches fewer results.
     if layout.family.in_custody or layout.protocol.has_own_broker:
         groups.append(brokers)
     else:

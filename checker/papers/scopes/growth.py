@@ -23,9 +23,8 @@ from roamcheck.spec.state import Broker, Subscriber
 # A number or length above this counts as growing. In searches that end, all stay below half of it.
 LARGE = 20
 SAMPLE = 50  # how many of the newest values are inspected; those are the largest
-# `counter()` is advised for a field with MANY_VALUES distinct ints among the newest ADVICE_SAMPLE
-# values. Their size is ignored, since a search that stops early has only small numbers. Wrong
-# advice changes no verdict.
+# Advise `counter()` if a field has MANY_VALUES different ints in the newest ADVICE_SAMPLE values.
+# Small ints count too, since a short search has no large ones. Wrong advice changes no verdict.
 ADVICE_SAMPLE = 2_000
 MANY_VALUES = 3
 

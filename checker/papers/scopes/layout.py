@@ -1,12 +1,10 @@
-"""Adapt the execution of steps to the exhaustive search of all small networks (a *scope*).
+"""Adapt two kinds of step to the exhaustive search of all small networks (a *scope*).
 
-`ScopeLayout` differs from a scenario's layout in two ways:
-
-* When broker A links to broker B, the step *appends* the call `link_up` to B without reading B's
-  state. B only records the link, so one memoized result serves for all states of B.
-* A crash breaks its links in the order of the brokers' names, which may affect, for example, the
-  order of returned events. But the search assumes that names do not matter. To test that, each
-  crash is also tried in the other orders.
+* Linking. When broker A links to broker B, B only records the link. So the step appends the call
+  `link_up` to B without reading B's state. One cached result then serves for all states of B.
+* Crashing. A crashed broker's links break in the order of the brokers' names. That order may
+  matter, for example to the order of returned events. The search assumes that names do not matter,
+  so it tests each crash in the other orders too.
 """
 
 from __future__ import annotations
@@ -49,8 +47,9 @@ class ScopeLayout(RecordingLayout):
 
     def change_accesses(self, change: Change, move_input: Any = None) -> Accesses:
         reads, appends = super().change_accesses(change, move_input)
-        # Append to the broker that is linked to, instead of reading it. A user's broker class must
-        # still be read: its method `linked` may raise, which only a step can report.
+        # The step only appends a call to the broker `joined`, and need not read its state. A user's
+        # broker class is the exception: its method `linked` may raise, and only a step can report
+        # that.
         for _, joined, _ in () if self.protocol.has_own_broker else change.opens:
             reads.remove(joined)  # removes one mention; the step may have another reason to read it
             appends.append(joined)

@@ -1,11 +1,11 @@
-"""Build the model that stands for all broker networks of one size (a *scope*).
+"""Build one model for all broker networks of one size (a *scope*).
 
-The model has a scenario's protocol steps, an initial state for each network, and moves (such as
-migrations) that may happen any number of times.
+The model has an initial state for each network. Its steps are the protocol's, plus moves such as
+migrations, which may happen any number of times.
 
-After each step, the search rewrites the state to a *normal form*, which represents all states that
-behave alike. That rewriting also bounds how many moves overlap (`allowance.py`), so scopes that
-differ only in this bound share one model.
+The search, and not the model, limits how many moves overlap (`allowance.py`). It does so after each
+step, when it rewrites the state to a *normal form* that stands for all equivalent states. So scopes
+that differ only in that limit share one model.
 """
 
 from __future__ import annotations
@@ -55,9 +55,8 @@ from .publishing import publication_steps
 from .scopes import Scope, Sizes, moves_of
 from .views import with_views
 
-# Moves stop once a queue has more copies of one event than this, or the states would never end.
-# Each link failure can add a copy: a link with acknowledgements, or one that leaves its sender in
-# doubt, may return an event that did arrive.
+# Moves stop once a queue has more copies of one event than this, which keeps the states finite.
+# Each link failure can add a copy: the sender may get an event back although it did arrive.
 MAX_COPIES = 1
 KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions keep their name
 
@@ -65,8 +64,8 @@ KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions k
 def needs_leaders(hunt: Hunt, protocol_reroots: bool) -> bool:
     """Return whether the model must store the leader (root) of each tree of brokers.
 
-    Without leaders, parents are unknown, so a broker may migrate away from any neighbour. A real
-    broker leaves only its parent, unless a link failure and a merge can imitate the migration.
+    A real broker migrates away only from its parent. A model without leaders lets it leave any
+    neighbour. That is harmless only if a link failure and a merge could have the same effect.
     """
     kinds = set(hunt.kinds)
     if "migrate" in kinds and not {"link-down", "merge"} <= kinds:
@@ -316,10 +315,10 @@ def forests(
 
 
 def with_timer_hint(layout: ScenarioLayout, step: Step) -> Step:
-    """Mark a timeout step as reading only whether its channels are empty. Return the step.
+    """Return `step`, with a hint for the search if it is a timeout.
 
-    A retransmission does not depend on their contents, so fewer results need memoizing. Other steps
-    are returned unchanged.
+    The hint says that a retransmission depends only on whether its channels are empty. The search
+    then caches fewer results.
     """
     if step.action != "timeout":
         return step

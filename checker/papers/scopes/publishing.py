@@ -98,8 +98,8 @@ class PublisherLink:
     ) -> Footprint | Disabled:
         """Return the parts of the state that publishing an event accesses, or why it is disabled.
 
-        At most `in_play` events may be unfinished. `earlier` are the event names that match the
-        same filters, and must be used before this one.
+        It is disabled while `in_play` events are still in the network. It also waits until the
+        names in `earlier`, which match the same filters, are all in use.
         """
         if len(publisher.published) >= in_play or not set(earlier) <= set(publisher.published):
             return Disabled("few events are in play")

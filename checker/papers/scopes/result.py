@@ -41,7 +41,7 @@ class ScopeResult(SearchedScope[Scope]):
     warnings: Collection[CodedWarning] = ()  # from the purity checks on the user's code
 
     def despite(self, doubts: Mapping[Reduction, str]) -> ScopeResult:
-        """Return a copy marked as fully explored, with a warning for each premise in `doubts`."""
+        """Return a copy that counts as fully explored, but warns of each reduction in `doubts`."""
         warnings = [
             CodedWarning(
                 Code.UNSAFE_REDUCTION,

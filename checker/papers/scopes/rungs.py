@@ -100,8 +100,8 @@ class BrokerLadder(Ladder):
 
         super().__init__(search)
         self.scopes = scopes
-        # With `--regressions`: the failure, if any, that was ignored since the unchanged protocol
-        # has it.
+        # The name of a failure that `--regressions` ignored because the unchanged protocol has it
+        # too.
         self.inherited: str | None = None
         hunt = search.system.hunt
         if hunt.limits_losses:  # a scope would lose any number of messages

@@ -1,17 +1,16 @@
 """Explore all states of all broker networks of one size (a *scope*), if that is feasible.
 
-*Reductions* keep the states few, by merging those that behave alike. Each is sound only if the
-protocol's code meets a *premise*, such as "no handler depends on the names of brokers".
+*Reductions* merge states that behave alike. Each relies on a *premise* about the protocol's code,
+such as "no handler depends on the names of brokers".
 
-1. The first search always uses all reductions, which is the quickest way to a failure. A failure is
-   confirmed by a replay without reductions.
-2. If there is no failure, the premises are tested.
-3. If a premise fails, the scope is searched again without its reduction. If that search cannot
-   finish and the premise was only in doubt (a `PremiseWarning`), the scope passes with a warning.
+1. Search with all reductions, which finds failures fastest. Confirm a failure by a replay without
+   them.
+2. If nothing fails, test the premises.
+3. If a premise is false or doubtful, search again without its reduction. Should that search not
+   finish, a merely doubtful premise gives a pass with a warning.
 
-To keep the states finite, the values of the user's counters are replaced by small numbers. If that
-loses a detail that an operation needs, or gives a failure that does not replay, the search restarts
-with more detail, and finally with plain ints.
+To keep the states finite, the user's counters are replaced by small numbers. If that loses too much
+detail, the search restarts with more, and finally with plain ints.
 """
 
 from __future__ import annotations
@@ -110,10 +109,10 @@ class ScopeSearch:
             result.seconds = monotonic() - began
 
     def attempts(self, result: ScopeResult, in_doubt: list[ScopeResult]) -> Iterator[None]:
-        """Search the scope, and repeat the search with other settings as needed. Update `result`.
+        """Search the scope, retrying with other settings as needed, and update `result`.
 
-        If a search would pass except for premises that are only in doubt, a passing copy of
-        `result` is appended to `in_doubt`, as a fallback.
+        A search may pass but rely on a doubtful premise. That pass is appended to `in_doubt`, as a
+        fallback in case the retry does not finish.
         """
         scope = result.scope
         reductions = self.reductions(scope.sizes)
@@ -276,8 +275,9 @@ class Attempt:
         self.doubt: str | None = None  # why the search may be endless
         self.publishes_freely = max_publications is None and not scope.counts_pending
         self.calls_without_echo = 0
-        # The attempt ends if a handler sends an echo (`allowance.py`), which could make the search
-        # endless. It also ends if a handler reads a subscriber's former broker, which was erased.
+        # Two reasons to end the attempt early. `echo`: a handler answered an event with a message
+        # that does not name it, and such messages could pile up forever. `reads_former_broker`: a
+        # handler read a subscriber's previous broker, which a reduction had erased.
         self.echo: str | None = None
         self.reads_former_broker: str | None = None
         if extra_states is not None:
@@ -482,8 +482,8 @@ class Attempt:
         result.transitions = int(search.fired.sum())
         result.depth = search.deepest_level()
         why = "it has a failure" if self.scopes.is_over else self.why_stopped
-        # Suggest `counter()` only if the reductions in NUMBERED are all on. A dropped one already
-        # explains the growth, and is reported elsewhere.
+        # Suggest `counter()` only if both reductions that renumber (NUMBERED) are on. If one is
+        # off, that explains the growing number of states, and is reported elsewhere.
         may_grow = not (self.is_complete or self.scopes.is_over) and self.tested >= NUMBERED
         advice = counter_advice(search.tables) if may_grow and model.layout.is_variant else None
         result.why_open = "; ".join(filter(None, (why, self.doubt, advice)))

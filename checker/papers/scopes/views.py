@@ -72,8 +72,8 @@ def views_of(
 def on_whole_states(predicate: Predicate, slots: int) -> Predicate:
     """Wrap `predicate` so that it is passed the whole state, which has `slots` slots.
 
-    The engine memoizes such a "lazy" predicate by its own views, and not by those of all
-    predicates.
+    The engine then caches its results by its own views. Otherwise the cache key would combine the
+    views of all predicates.
     """
     return Predicate(
         tuple(range(slots)),

@@ -1,12 +1,12 @@
-"""Stop a user's subscriber code from changing the facts by which properties judge it.
+"""Stop a user's subscriber code from changing the facts that the properties check.
 
-Besides the protocol's state, a `Subscriber` holds the *truth*: where the application is, and which
-events it wants, is owed and has received. If the user's protocol (the *variant*) could empty
-`wants`, it would lose a subscription and also the evidence of that loss.
+A `Subscriber` also holds facts about its application, such as the filters that it wants and the
+events that it has received. These fields are the *truth*. If the user's protocol (the *variant*)
+could empty `wants`, a lost subscription would go unnoticed.
 
-So the variant's functions get only a copy. What they write to those fields is stored apart, in
-`overwritten`, and appears only in their later copies. If they write nothing there, the states equal
-those of the unchanged protocol.
+So the variant works on a copy. Its writes to those fields are stored apart, in `overwritten`, and
+only the variant sees them again. Without such writes, the states equal those of the unchanged
+protocol.
 """
 
 from __future__ import annotations
@@ -123,9 +123,10 @@ def copy_for_variant(s: Subscriber) -> Subscriber:
 
 
 def handed_over(seen: Subscriber, written: Subscriber) -> Sequence[EventId]:
-    """Return the events that the variant gave to the application in turning `seen` into `written`.
+    """Return the events that the variant has just given to the application.
 
-    They are those that it passed to `accepted`, or else appended to `received`.
+    `seen` and `written` are the subscriber before and after the variant's call. The variant gives
+    an event by calling `accepted`, or else by appending it to `received`.
     """
     if written.just_accepted or written.received is seen.received:
         return written.just_accepted

@@ -49,9 +49,9 @@ class SetOrder(NamedTuple):
 
 
 class VariantScope(Scope):
-    """The functions to analyse: the variant's, and those of `SORTING` that they call.
+    """The functions to analyse: the user's, and the bundled ones in `SORTING` that they call.
 
-    Without analysis, passing a set to a function of `SORTING` would look order-dependent.
+    Including the latter shows that they sort their input, so passing them a set causes no warning.
     """
 
     def triage(self, functions: list[Function]) -> tuple[list[Function], list[str]]:

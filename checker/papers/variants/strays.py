@@ -1,11 +1,13 @@
-"""Warn if a broker in a user's protocol sends a message to a node to which it has no link.
+"""Warn if a broker in a user's protocol sends a message to a node without a link to it.
 
-Such a message, a *stray*, changes nothing in the state. So a trace would not show it, and a design
-that relies on it could pass although its handler never runs.
+Such a message, a *stray*, never arrives and shows in no trace. A design that relies on it could
+pass although its handler never runs.
 
-Two kinds of stray get no warning, since they need not be mistakes. One is an answer over a link
-that has just closed. The other is a bundled message that follows a route whose link has failed, as
-in the bundled algorithms.
+Two cases need not be mistakes, and get no warning:
+
+* The broker answers over a link that has just closed.
+* The broker sends a built-in message along a route whose link has failed. The bundled algorithms do
+  that too.
 """
 
 from __future__ import annotations

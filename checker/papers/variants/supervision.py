@@ -1,9 +1,9 @@
 """Check the states and messages that a user's variant of a bundled protocol produces.
 
-`linking.py` wraps each of the user's functions in purity checks (*guards*). But that misses the
-methods of the user's classes, which a bundled handler may call, and the final state and messages of
-a handler. So this module wraps whole handlers. It does so in the protocol's `Behaviour`, the table
-of handlers that all searches and the simulator use.
+`linking.py` wraps each of the user's functions in purity checks (*guards*). That misses two things:
+the methods of the user's classes, and what a whole handler finally returns. So this module wraps
+the handlers too. The wrappers go into `Behaviour`, the table of handlers that all searches and the
+simulator use.
 """
 
 from __future__ import annotations
@@ -57,9 +57,10 @@ class Supervisor:
         self.messages = {*KINDS, *protocol.handlers, *protocol.subscriber_handlers}
 
     def warn_of_gap(self, cause: str) -> None:
-        """Warn that the variant may drop a route, in the way that `cause` describes.
+        """Warn that the variant may drop a route. `cause` says how.
 
-        The property `delivered` demands only events that had a route, so it could then miss a loss.
+        The property `delivered` ignores events that had no route, so it could miss the resulting
+        losses.
         """
         if not self.owes_by_routes:
             return
@@ -153,8 +154,9 @@ class Supervisor:
             return [decide(*arguments) for arguments in calls]
 
         def guarded(*calls: tuple[Any, ...]) -> Any:
-            # The guards cost more than most properties, so run them once for all calls. That needs
-            # a property without mutable state, or one call could undo and so hide another's change.
+            # The guards cost more than most properties, so run them once around all calls. This is
+            # safe only without mutable state. Otherwise one call could change that state, and the
+            # next could change it back unnoticed.
             if len(calls) > 1 and self.is_stateless():
                 return self.observe(where, decide_each, calls)
             return [self.observe(where, decide, arguments) for arguments in calls]

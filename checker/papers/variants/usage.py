@@ -103,10 +103,10 @@ class VariantUsage:
     def notes(
         self, listed: Sequence[Unreached] = (), *, is_one_example: bool = False
     ) -> Iterator[Unreached]:
-        """Yield a note for each limit in the user's code that no state came near, and for each
-        function that never ran.
+        """Yield notes on what the check left untested in the user's code.
 
-        A function is left out if `warnings` names it, or if `listed` already has its first line.
+        A note names a function that never ran, or a limit (such as a window size) that no state
+        came near. Functions that `warnings` or `listed` already report are skipped.
         """
         # Only `VariantLines` records single lines. Other recorders see only that a method ran.
         watched = self.recorder.functions if isinstance(self.recorder, VariantLines) else ()

@@ -116,7 +116,10 @@ class Variant(Fingerprinted):
     def link(
         self, algorithms: Mapping[str, ModuleType] | None = None, is_symbolic: bool = False
     ) -> LinkedVariant:
-        """Return the variant's modules. `algorithms` are mutated or instrumented originals."""
+        """Return a copy of the protocol's modules with the user's replacements put in.
+
+        `algorithms` has modules to start from instead, such as ones with an injected bug.
+        """
         set_order = SetOrder() if is_symbolic else self.set_order()  # symbols cannot be sorted
         return LinkedVariant(
             algorithms or {},

@@ -52,7 +52,8 @@ class PairedHunter(ScenarioHunter):
         def is_survived(script: Script) -> bool:
             if self.side == VARIANT:
                 return script_outcome(rival, failure, script) == "survives"
-            # The base's failure counts as fixed only if the variant violates no property at all.
+            # The variant (`rival`) fixes the base's failure only if it passes every property on
+            # these moves.
             return not any(each.is_over for each in base_runs(rival, rival.checks.names, script))
 
         with rival.guarded():

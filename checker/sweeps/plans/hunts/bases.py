@@ -11,7 +11,10 @@ SETTINGS: Final = ("readings", "radio", "world", "in_flight", "bounce", "client_
 
 
 def base_number(entries: Sequence[Row], number: int) -> int | None:
-    """Return the index of the base of `entries[number]` with equal settings, or None."""
+    """Return the index of the entry that runs the unchanged protocol of `entries[number]`.
+
+    Both must have the same settings. Return None if there is no such entry.
+    """
     own = entries[number]
     for other, entry in enumerate(entries):
         is_base = other != number and entry["protocol"] == own["base"] and not entry["mutant"]

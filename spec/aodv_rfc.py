@@ -113,8 +113,8 @@ class RfcRouter(Router):
         if sender is None or not isinstance(message, Rreq | Rrep):
             return super().receive(sender, message)
         ((router, sends),) = parse_outcomes(super().receive(sender, message), self, "receive")
-        # Add the route to the sender only now. If the message is a reply about the sender itself,
-        # its route would otherwise be no better than the stored one, and be ignored.
+        # Add the route to the sender after handling the message. If it were added first, a reply
+        # about the sender itself would bring no better route, and be ignored.
         updated: Router = router.with_previous_hop(sender)
         return updated.flush([*sends])
 

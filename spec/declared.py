@@ -1,10 +1,12 @@
-"""Type annotations that tell the checker which fields of a state or message it may normalize.
+"""Type annotations that mark the fields of a state or message that the checker may normalize.
 
-A check that allows any number of moves can end only if it merges states that behave alike. Such
-states differ only in the size of sequence numbers, in the names of brokers, or in events that are
-long finished. These annotations mark the fields that the checker may rewrite to make such states
-equal. It also tests that the handlers behave alike after the rewrite. An unmarked field is never
-rewritten, so a missing annotation can make the check endless, but not wrong.
+If nodes can move any number of times, there are infinitely many states. But many behave alike: they
+differ only in the size of sequence numbers, in broker names, or in long-finished events. The
+checker rewrites the marked fields to make such states equal, so that the search can end. It tests
+that the rewrite does not change what the handlers do.
+
+Unmarked fields are never rewritten. A missing annotation can thus make a check endless, but not
+wrong.
 """
 
 from __future__ import annotations

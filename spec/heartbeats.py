@@ -113,7 +113,7 @@ class Station:
     misses: int = 1
     readings: Readings = PRINTED
     now: int = 0  # the latest known round of any leader
-    # (the leader that last timed out, `now` minus that leader's current round)
+    # The leader that last timed out, and how far its round numbers lag behind `now`.
     gone: tuple[str, int] = ("", 0)
     hears: tuple[str, ...] = ()
     joined: bool = False  # the tree link to the next hop is open
@@ -143,8 +143,8 @@ class Station:
             i = replace(i, missed=i.missed + 1)
             if i.missed <= self.misses:
                 return replace(self, member=i), ()
-            # Remember the lost leader and `now` minus its current round, so that `receive` can tell
-            # the age of its late heartbeats.
+            # Remember the lost leader, and how far its round numbers lag behind `now`. `receive`
+            # needs this to tell the age of that leader's late heartbeats.
             self = replace(self, gone=(i.leader, now - i.newest - i.missed))
             i = i.stands(now)
             i = replace(i, since=now if self.readings.priority == "oldest" else 0)
@@ -160,8 +160,8 @@ class Station:
         has missed no round.
         """
         i = self.member
-        # To tell the heartbeat's age, estimate its leader's current round: each leader numbers its
-        # own rounds. `gone` is (the leader that last timed out, `now` minus its current round).
+        # Each leader numbers its own rounds, so estimate the current round of this heartbeat's
+        # leader. `gone` holds the leader that last timed out, and its lag behind `now`.
         if beat.leader == self.gone[0]:
             newest = self.now - self.gone[1]
         elif beat.leader == i.leader:
@@ -216,9 +216,9 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return all next hops, packed as a Violation, to check that they eventually stop changing.
+    """Return a snapshot of all next hops, used to check that they eventually stop changing.
 
-    The `Violation` only carries the values; it does not mean that anything has failed.
+    The `Violation` is only a container here. Nothing has failed.
     """
     return Violation(
         "next hops stay as they are from some point on",

@@ -88,8 +88,8 @@ class Uns:
 class Pub:
     """PUB: publish event e.
 
-    With the option return-to = original, `sent_for` lists its recipients, in case it is not
-    delivered.
+    With the option return-to = original, `sent_for` lists the intended subscribers. If delivery
+    fails, the broker keeps the event for them.
     """
 
     event: EventId
@@ -119,7 +119,7 @@ class Rep:
 
     event: EventId
     subscriber: SubscriberId
-    timestamp: int = field(default=0, metadata=ADDED)  # as in PUB
+    timestamp: int = field(default=0, metadata=ADDED)  # the broker's clock on sending e
 
 
 @dataclass(frozen=True, slots=True)

@@ -59,8 +59,8 @@ class PropertyInfo:
     needs_names: bool = False  # routing entries must name their subscriber
     needs_hops: bool = False  # timestamps must include hop counts
     only: str | None = None  # the only protocol that it applies to
-    # The property applies only if this option of `readings.py` has its second listed value. (The
-    # first value is the published behaviour.)
+    # The name of an option in `readings.py`. The property applies only if that option departs from
+    # the paper, by taking its second value.
     reading: str | None = None
 
 
@@ -416,7 +416,8 @@ def same_matching(i: Broker, z: Interface, m: Message, rules: Rules) -> Violatio
         return None
     # The (filter, subscriber) entries whose next hop y does not lead back to the sender.
     onward = [(f, s) for f, y, s in i.routing if y != z]
-    # Of the subscribers in `onward`, the message must list exactly those whose filters match.
+    # `named` has the subscribers that the message lists and that lie beyond this broker. They must
+    # be exactly the ones in `onward` whose filters match.
     named = sorted({s for _, s in onward if s in m.matched})
     matching = sorted({s for f, s in onward if rules.matches(f, m.event)})
     if named == matching:

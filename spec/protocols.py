@@ -144,8 +144,8 @@ class Protocol:
     returned: str = "returns.on_return"  # the handler for an undelivered PUB or REP
     # handlers for the messages of optional layers
     layers: Mapping[type, str] = field(default_factory=dict)
-    # When two trees merge, a broker's child may become its parent. This says whether the broker may
-    # then run the migration algorithm. The option `reroot` must ask for that too.
+    # Whether a broker may run the migration algorithm when a merge of two trees turns its child
+    # into its parent. The option `reroot` must also be set for that.
     reroot_migrates: bool = True
     # Only variants set the remaining fields.
     returns: Mapping[type, str] = field(default_factory=dict)  # handlers for undelivered events

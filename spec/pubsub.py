@@ -135,13 +135,13 @@ class Gone(NamedTuple):
 
 
 class Due(NamedTuple):
-    """A ghost note that enables or disables the retransmission timer for the link to `other`."""
+    """A note that turns the retransmission timer of the link to `other` on or off."""
 
     other: str
     due: bool
 
 
-ANEW = "(anew)"  # as `instead_of` in `opened`: the subscriber declines the events that it missed
+ANEW = "(anew)"  # passed to `opened` if the subscriber declines the events that it missed
 
 
 class Wish(NamedTuple):
@@ -299,7 +299,7 @@ class BrokerNode(Party[Broker]):
         return self.answer(own, [*obligations, *sends] if obligations else sends)
 
     def stamped(self, reaction: Reaction) -> Reaction:
-        """Return a handler's result, with timestamps on its deliveries if replay needs them."""
+        """Timestamp the events that `reaction` sends to subscribers, if replay is by timestamp."""
         if self.family.replays_by_timestamp:
             reaction = self.family.acts.timestamp_replay.stamp_deliveries(reaction)
         return reaction
@@ -354,9 +354,10 @@ class BrokerNode(Party[Broker]):
 
         They are sent again over the dead link, so that the network passes them to `returned`.
         """
-        # The undelivered messages depend on the link layer. They are the events that subscribers
-        # have not acknowledged, or the unacknowledged frames, or what was sent after a client had
-        # left.
+        # Which messages count as undelivered depends on the link layer:
+        # * with custody, the events that their subscribers have not acknowledged;
+        # * with frames, the unacknowledged frames;
+        # * otherwise, whatever was sent to a client after it had left.
         in_flight: Iterable[Message] = ()
         if self.family.in_custody:
             in_flight = self.family.acts.custody.pending_messages(self.own, other)

@@ -26,8 +26,8 @@ class Reading:
     amended: str | None = None  # the corrected value, or None if the printed value stands
     # the protocols that it applies to, or HEARTBEATS; empty for all protocols
     only: tuple[str, ...] = ()
-    # Whether traces omit this reading if it has its printed value. This is set for readings that
-    # are newer than the trace format.
+    # Whether traces leave this reading out while it has its default ("printed") value. Set for
+    # readings added after the trace format was fixed.
     omit_if_printed: bool = False
 
     @property

@@ -259,8 +259,8 @@ class Subscriber:
     published: EventRecord[EventId] = field(default=(), kw_only=True, metadata=ADDED)
     # under replay = since-timestamp: the timestamp of the last event received
     last_timestamp: int = field(default=0, kw_only=True, metadata=ADDED)
-    # A user's handler may assign to the fields above. Its values are stored here instead, as
-    # (field, value), so that user code sees them while the properties still read the true ones.
+    # The (field, value) pairs that a user's handler has assigned to the fields above. User code
+    # sees these values, but the properties still read the real fields.
     overwritten: tuple[tuple[str, Any], ...] = field(default=(), kw_only=True, metadata=ADDED)
     # the events passed to `accepted` during the current call of a user's handler
     just_accepted: tuple[EventId, ...] = field(default=(), kw_only=True, metadata=ADDED)

@@ -322,10 +322,10 @@ def overlay_only(scenario: Scenario) -> Scenario:
 
 
 def deviates_from_paper(reading: str | None, scenario: Scenario, values: Readings) -> bool:
-    """Return whether the option `reading` has its second value; the first is the published one.
+    """Return whether the option `reading` departs from the paper, by taking its second value.
 
-    Some properties apply only then. The value may come from `values` or from one move of the
-    scenario. The result is True if `reading` is None, since the property then needs no option.
+    Some properties apply only then. Either `values` or a single move of the scenario can set the
+    option. If `reading` is None, the property needs no option, and the result is True.
     """
     # KNOWN_READINGS lists the values of each option, with the first alternative at index 1.
     if reading is None or values.value(reading) == KNOWN_READINGS[reading][1]:

@@ -1,14 +1,15 @@
 """Compute the worst-case cost of a scenario over all its executions, for `check --cost`.
 
-There are two costs: the number of messages sent, and the longest causal chain, in which each
-message causes the next. Both are longest paths in one weighted graph, and are unbounded if a cycle
-of positive weight is reachable. The graph has a node for each state, and for each *item* of a
-state: a message in flight, or a published event that a broker stores. Paths through states are
-executions, and paths through items are causal chains.
+One cost is the number of messages sent. The other is the length of the longest causal chain, in
+which each message causes the next.
 
-To find what caused an item, each event is tagged with the item that held it before the step
-(`TaggedEvent`). So this module need not know how brokers handle events. A message without an event
-is caused by the message that its sender has just received. If there is none, it starts a chain.
+Both are longest paths in one weighted graph. Its nodes are the states and their *items*: messages
+in flight, and events stored at brokers. A path through states is an execution, and a path through
+items is a causal chain. A reachable cycle of positive weight makes the cost unbounded.
+
+Before a step, each event is tagged with the item that holds it (`TaggedEvent`). Afterwards the tag
+shows where the event came from, whatever the broker did. A message without an event is caused by
+the message that its sender has just received, or else starts a chain.
 """
 
 from __future__ import annotations
@@ -242,9 +243,9 @@ class CausalGraph:
                 # A message counts as sent if it is new, or is the consumed one being forwarded.
                 if slot in self.channels and previous in (0, head):
                     sent += 1
-                # Find the node that caused the item. For an event, that is the node in its tag. For
-                # any other message, it is the message's own node before the step or, if the message
-                # is new, the node of the delivered message.
+                # Find the graph node that caused the item. An event has that node in its tag. Any
+                # other message continues its own earlier node. If it is new, its cause is the
+                # message just delivered.
                 event = item if slot in self.brokers else self.event_of(item)
                 if event is not None:
                     source = getattr(event, "node", 0)

@@ -35,9 +35,10 @@ class ScenarioAction:
 
 
 def ends_to_await(layout: ScenarioLayout, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
-    """Return the link ends that must have noticed any failure before broker b may move or crash.
+    """Return the link ends for which a move or crash of broker b must wait.
 
-    An end (node, peer) is the node's side of its link to the peer. The result has b's end of each
-    possible link, and the far end of b's link to each broker in `to`, which b is about to join.
+    An end (node, peer) is the node's side of a link. If that link has failed, the node must notice
+    it first. The result has (b, v) for every possible neighbour v, and (v, b) for each broker v in
+    `to`, which b is about to join.
     """
     return (*((b, v) for v in layout.linkable[b]), *((v, b) for v in to))

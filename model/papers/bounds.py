@@ -92,7 +92,7 @@ def possible_parents(
 
 
 def may_merge(scenario: Scenario) -> bool:
-    """Return whether two trees of brokers may merge, which alone reverses parent links."""
+    """Return whether two trees of brokers may merge. Only a merge swaps a parent and its child."""
     return scenario.free.merges > 0 or any(move.do == "merge" for move in scenario.moves)
 
 

@@ -31,9 +31,9 @@ FREE_BUDGETS = (
 )
 HEARTBEAT_BUDGETS = ("heartbeats-lost", "heartbeats-late")
 PERIODS = "periods"
-# A subscriber that starts detached may join only once. A budget of 1 with a name such as "join of
-# s1" tracks that, because a new field in `ScenarioBudget` would change the state hashes in stored
-# traces.
+# The prefix of budget names such as "join of s1". Each such budget is 1, so that a subscriber that
+# starts detached joins only once. A new field in `ScenarioBudget` would do too, but would change
+# the state hashes in stored traces.
 JOIN_OF = "join of "
 
 
@@ -56,10 +56,10 @@ class ScenarioBudget:
         return replace(self, left=tuple([(name, n - (name in names)) for name, n in self.left]))
 
     def spent(self, losses_left: str) -> bool:
-        """Return whether the environment has used up every budget that it must use.
+        """Return whether no free moves remain, ignoring the optional ones.
 
-        It never needs to use up early retransmissions or heartbeat periods. It must use up losses
-        only if `losses_left` is "not-spent".
+        Early retransmissions and heartbeat periods are always optional. Losses are optional unless
+        `losses_left` is "not-spent".
         """
         optional = () if losses_left == "not-spent" else ("losses", *HEARTBEAT_BUDGETS)
         unspent = (name for name, n in self.left if n and not name.startswith(JOIN_OF))
@@ -81,9 +81,9 @@ class MoveCost:
     def __call__(self, budget: ScenarioBudget) -> ScenarioBudget | Disabled:
         """Return the budget after paying this cost, or why it cannot be paid.
 
-        If neither `move` nor `free_budget` is set, the move attaches a subscriber. That costs one
-        "join" the first time, and nothing if it follows a free move's detach, which has paid
-        already. One `MoveCost` covers both cases, since two separate steps would look the same in a
+        A cost with neither `move` nor `free_budget` belongs to a subscriber's attach. A first
+        attach costs one "join". An attach after a free detach costs nothing, since the detach has
+        paid. The two cases share one `MoveCost`, because separate steps would look the same in a
         trace.
         """
         # The text of a `Disabled` is the precondition that does not hold. `permanent` means that it

@@ -104,9 +104,9 @@ def action_steps(
         return iter([Step(move.action, move.arguments, kind, lambda slots: disabled)])
     if not layout.broker:
         return iter([overlay_only_step(layout, move, cost, when_quiescent, kind)])
-    # `serves` names the slot whose pending work the step performs, for the fairness check.
-    # `max_accesses` bounds the slots that it may touch. For a client's move, that includes every
-    # broker to which the client can attach.
+    # `serves` tells the fairness check which slot's pending work the step does. `max_accesses`
+    # lists every slot that the step might touch, such as each broker to which a moving client can
+    # attach.
     branches = change_steps(
         layout.factory,
         move.action,
@@ -150,7 +150,7 @@ def overlay_only_step(
         return None
 
     slot_cost = None if cost is None else (layout.slot[BUDGET], cost)
-    # `serves` names the slot whose pending work a protocol step performs.
+    # A protocol step does pending work of the broker tree. `serves` tells the fairness check so.
     serves = ground if kind is StepKind.PROTOCOL else None
     footprint = Footprint(reads=(ground,))
     return Step(
@@ -343,7 +343,10 @@ def is_idle(layout: ScenarioLayout, slot: Slot, value: Value) -> bool:
 
 
 def is_budget_spent(layout: ScenarioLayout, values: tuple[Value, ...]) -> bool:
-    """Return whether every listed move has fired and every mandatory budget is used up."""
+    """Return whether the environment is finished: no scripted or budgeted move is left.
+
+    Some budgets, such as early retransmissions, may stay unused.
+    """
     (budget,) = values
     assert isinstance(budget, ScenarioBudget)
     fired = len(budget.fired) == len(layout.scenario.moves)
@@ -395,5 +398,8 @@ def has_armed_timer(value: Any) -> bool:
 
 
 def keep_latest_event(layout: ScenarioLayout, value: Value, messages: tuple[Any, ...]) -> Value:
-    """Return the message that awaits acknowledgement: the last one, if it carries an event."""
+    """Return the new contents of an "in doubt" slot, which holds an unacknowledged message.
+
+    The slot keeps the last of `messages` if that carries an event, and is empty otherwise.
+    """
     return messages[-1:] if layout.protocol.carries_event(messages[-1]) else ()

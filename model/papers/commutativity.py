@@ -43,11 +43,10 @@ def only_appends(slot: Slot, step: Step) -> bool:
 
 
 def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> bool:
-    """Return whether the step can only record, at the subscriber in `slot`, that it must get an
-    event.
+    """Return whether the step's only effect on the subscriber in `slot` is bookkeeping.
 
-    That is so if the step hands a published event to a broker that cannot deliver it to this
-    subscriber in the same step.
+    Handing a new event to a broker records that the subscriber must get it. Nothing else happens to
+    the subscriber, unless the broker can deliver the event in the same step.
     """
     arguments = dict(step.arguments)
     if step.action == "publish":
@@ -68,14 +67,14 @@ def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> 
 def append_bounds(
     layout: ScenarioLayout, steps: tuple[Step, ...]
 ) -> dict[StepKey, tuple[Slot, Callable[[Any], Any]]]:
-    """Return a bound on the slots to which a step can append, for each delivery to a broker.
+    """Return, for each step that delivers to a broker, the slots to which it may append.
 
-    A broker sends only to its neighbours, so the bound depends on the current tree of brokers. Each
-    bound is therefore a pair: the tree's slot, and a function from the tree to the set of slots.
-    The result is empty if a broker may notice a disconnect late, or runs a user's code.
+    A broker sends only to its current neighbours. So each entry is a pair: the slot of the broker
+    tree, and a function from that tree to the set of slots. The result is empty if a broker may
+    notice a disconnect late, or runs a user's code.
     """
     bounds: dict[StepKey, tuple[Slot, Callable[[Any], Any]]] = {}
-    # In these cases, a broker may think that it has other neighbours than the tree gives it.
+    # A broker that notices disconnects late, or runs a user's code, may send to a non-neighbour.
     if layout.detects_separately or layout.is_variant:
         return bounds
     for step in steps:

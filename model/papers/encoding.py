@@ -215,8 +215,8 @@ def message_from_data(data: object) -> Message:
     for cls, required, allowed in candidates:
         if required <= keys <= allowed:
             return typing.cast(Message, _build_record(cls, (), fields))
-    # No message class fits. Report the error for the class that allows the most of the given keys
-    # (the last, on a tie). A candidate is (class, required keys, allowed keys).
+    # No message class fits, so report the error for the closest: the class that allows most of the
+    # given keys. Each candidate is (class, required keys, allowed keys).
     closest = max(reversed(candidates), key=lambda candidate: len(keys & candidate[2]))[0]
     return typing.cast(Message, _parse_record(closest, (), fields))  # raises for the bad key
 

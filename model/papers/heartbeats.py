@@ -63,11 +63,11 @@ class HeartbeatOverlay(Overlay):
     def with_members(
         self, members: tuple[Member, ...], radio: tuple[Link, ...]
     ) -> HeartbeatOverlay:
-        """Return the overlay with these broker states and radio links, and the tree that results.
+        """Return the overlay with these broker states and radio links, and recompute its tree.
 
-        A tree link joins a broker to its next hop if they are in radio range. The brokers in
-        `healed` are an exception: they are back in range, but wait for the next heartbeat. A broker
-        that has lost its next hop still has it as its parent, and is listed in `tops`.
+        Each broker is linked to its next hop if the two are in radio range. Brokers in `healed`
+        have just come back into range, and stay unlinked until the next heartbeat. `tops` lists the
+        brokers that have lost their next hop, which `parents` still remembers.
         """
         hops = {i.me: link(i.me, i.hop) for i in members if i.hop is not None}
         healed = tuple([b for b in self.healed if hops.get(b) in radio])

@@ -181,9 +181,9 @@ class ScenarioLayout(NodeLayout):
             channels += [c for c in client_channels if self.framed or c[1] in receivers]
         from_brokers = [channel for channel in channels if channel[0] in brokers]
         returnable = [*from_brokers]
-        # `half_open` lists the link ends (node, peer) that can notice a failure late. Under the
-        # assumption BROKERS_APART, only links between brokers have such ends. Otherwise a broker
-        # can also be late about a client, and a client about its broker's crash.
+        # `half_open` lists each (node, peer) whose node may notice late that their link has failed.
+        # Under BROKERS_APART, both must be brokers. Otherwise a broker may also notice late that a
+        # client has left, and a client that its broker has crashed.
         half_open = broker_channels if self.detects_separately else []
         if self.detects_separately and assume.notice != BROKERS_APART:
             half_open = [(u, v) for u in brokers for v in (*self.linkable[u], *self.visitors[u])]
@@ -275,10 +275,9 @@ class ScenarioLayout(NodeLayout):
         return [(tag, u, v) for tag, u, v in self.return_slots if u == name]
 
     def half_open_notes(self, node_name: str, other: str) -> list[Any]:
-        """Return the handler calls that record at a broker that subscriber `other` has left.
+        """Return the calls that mark subscriber `other` as gone, before its broker notices.
 
-        The broker's protocol has not noticed yet. The record is needed only if client links deliver
-        instantly, so the list is empty otherwise.
+        Only client links that deliver instantly need this mark. Otherwise the list is empty.
         """
         is_unreachable = self.instant and other in self.subscriber
         return [("noted", Gone(SubscriberId(other)))] if is_unreachable else []
@@ -329,9 +328,8 @@ class ScenarioLayout(NodeLayout):
         reads += [name for channel in now for name in (channel[0], channel)]
         reads += [name for actor in change.forgets for name in (actor, *self.volatile_slots(actor))]
         reads += [to for _, to, _ in change.opens]
-        # `senders` has the nodes that may send in this step. A client is paired with the brokers
-        # that it may send to. Over a synchronous (`instant`) link, their handlers run in this step
-        # too.
+        # `senders` lists (node, brokers) for each node that may send in this step. For a client,
+        # the brokers are its possible receivers. On an `instant` link, they react in this step too.
         senders: list[tuple[str, Any]] = [
             (node_name, ()) for node_name, _ in now if node_name in self.broker
         ]

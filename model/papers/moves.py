@@ -285,8 +285,7 @@ def merge(layout: ScenarioLayout, u: BrokerId, v: BrokerId) -> ScenarioAction:
     u becomes a child of v, so u's tree loses its leader. Later `turn` steps reverse the next hops
     on the path from u to that old leader.
     """
-    # The precondition to report if u and v are already connected. It can never hold again if no
-    # link can go down.
+    # A merge needs u and v to be disconnected. If no link can fail, connected brokers stay so.
     joined = f"{u} and {v} are in different components"
     joined = joined if may_lose_link(layout.scenario) else PermanentReason(joined)
 
@@ -357,8 +356,8 @@ def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
 
     Depending on the `reroot` option, b also runs the migration algorithm.
     """
-    # Our repaired protocol does not migrate when a next hop is reversed. If that rule
-    # ("reroot-is-nothing") is removed, every reversal migrates.
+    # Our repaired protocol runs no migration when a next hop is reversed. An experiment can remove
+    # that rule, named "reroot-is-nothing". Then every reversal runs a migration.
     readings = layout.rules.readings
     migrates = layout.protocol.reroot_migrates and readings.reroot == "every-changed-hop"
     migrates |= "reroot-is-nothing" in readings.removed
@@ -375,9 +374,8 @@ def turn(layout: ScenarioLayout, b: BrokerId) -> ScenarioAction:
             environment=overlay.after_turn(b),
         )
 
-    # `max_change` serves only to find which parts of the state the action may access. Those depend
-    # on b alone, so the parents here are placeholders. If trees can never merge, None disables the
-    # action.
+    # `max_change` tells the search which parts of the state the action may access. That depends on
+    # b alone, so the parents in `follows` are dummies. None means that the action never runs.
     follows = ((b, b, None),) if migrates else ()
     max_change = Change(follows=follows) if may_merge(layout.scenario) else None
     return ScenarioAction(

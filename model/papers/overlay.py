@@ -144,10 +144,10 @@ class Overlay:
         )
 
     def after_migration(self, b: BrokerId, to: BrokerId) -> Overlay:
-        """Return the overlay in which b, whose old link is down, is a child of `to`.
+        """Return the overlay after b, whose old link is down, has become a child of `to`.
 
-        If b is the old leader in an unfinished merge, the path of next hops to reverse ends at b.
-        That path is extended through `to`, up to the leader of `to`.
+        An unfinished merge may still be reversing next hops along a path that ends at b. That path
+        is then extended through `to`, up to the leader of `to`.
         """
         ahead = self.path_to_leader(to)
         turning = tuple(

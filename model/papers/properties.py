@@ -26,7 +26,7 @@ Values = tuple[Any, ...]
 SubscriberPredicate = Callable[[p.View, Subscriber], Violation | None]
 
 # The order matters: if several of these fail at once in a random run, the first is reported as the
-# main failure. A lost event comes before its cause.
+# main failure. So a lost event is listed before the routing errors that may cause it.
 SUBSCRIBER_PREDICATES: dict[str, SubscriberPredicate] = {
     "delivered": p.delivered,
     "eventual-delivery": p.delivered,

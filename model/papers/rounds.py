@@ -94,8 +94,8 @@ class HeartbeatRounds:
                     "delay", ends, partial(self.lose_or_delay, channel, late=True)
                 )
                 yield OverlayStep(late, StepKind.LOSS, MoveCost(free_budget="heartbeats-late"))
-            # A heartbeat names a leader and a round from 0 down to -(misses + 2). Each distinct
-            # delayed heartbeat on the channel needs its own step.
+            # Yield one step for each delayed heartbeat that the channel can hold. Heartbeats differ
+            # only in their leader and their round, which ranges from 0 down to -(misses + 2).
             kinds = len(self.brokers) * (self.rules.misses + 3)  # distinct heartbeats
             for number in range(min(self.rules.late, kinds)):
                 yield OverlayStep(self.hear(channel, number), StepKind.LOSS)
@@ -320,10 +320,11 @@ class HeartbeatRounds:
     def link_move(self, do: str, u: BrokerId, v: BrokerId) -> ScenarioAction:
         """Return the action in which brokers u and v enter or leave each other's radio range.
 
-        `do` is "link-up" or "link-down". The pub/sub brokers are told if a tree link changes. If
-        former neighbours may still have messages in flight (`self.drains`), the brokers are told of
-        every loss of range. With the option short-break = migrates, a broker whose next hop comes
-        back into range rejoins it only on the next heartbeat.
+        `do` is "link-up" or "link-down". The pub/sub brokers are told if a tree link changes. With
+        `self.drains`, they are told of every link-down, since former neighbours may still have
+        messages in flight.
+
+        With the option short-break = migrates, a restored tree link waits for the next heartbeat.
         """
         pair = link(u, v)
         up = do == "link-up"

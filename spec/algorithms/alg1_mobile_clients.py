@@ -67,8 +67,8 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:  # l.22
     The options mig-stop, mig-next-hop and replay affect lines 28, 30 and 34.
     """
     s, sends = m.subscriber, []
-    # The paper forwards MIG only as far as broker b. With `by_table`, MIG follows the old route to
-    # its end.
+    # The paper stops forwarding MIG at the subscriber's previous broker. With `by_table`, MIG
+    # instead follows the routing tables to the end of the old route.
     by_table = rules.readings.mig_stop == "routing-table"
     if z == s:  # l.23
         X = i.filters(s)  # l.24–26

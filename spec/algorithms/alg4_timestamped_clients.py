@@ -76,8 +76,8 @@ def on_mig(i: Broker, z: Interface, m: Mig, rules: Rules) -> Reaction:
     options stale-mig, mig-stop, mig-next-hop and replay affect lines 13, 20, 22 and 26.
     """
     s, b, t, h = m.subscriber, m.previous, m.t, m.h
-    # The paper forwards MIG only as far as broker b. With `by_table`, MIG follows the old route to
-    # its end.
+    # The paper stops forwarding MIG at the subscriber's previous broker b. With `by_table`, MIG
+    # instead follows the routing tables to the end of the old route.
     by_table = rules.readings.mig_stop == "routing-table"
     # A pure handler cannot send, so it collects its messages and returns them.
     sends = []

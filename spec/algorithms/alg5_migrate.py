@@ -55,7 +55,7 @@ def announced(i: Broker, rules: Rules) -> list[tuple[SubscriberId, Interface | N
     pairs: list[tuple[SubscriberId, Interface | None]] = [
         (s, z) for s, z in dict.fromkeys((s, z) for _, z, s in i.routing)
     ]
-    # The paper omits a subscriber that has dropped all its filters. This option lists it.
+    # The paper omits subscribers that have no filters left. This option announces them too.
     if rules.readings.announce == "known":
         pairs += [(s, None) for s, _ in i.timestamps if not i.entries(s)]
     return pairs
@@ -73,15 +73,18 @@ def is_old(
     # z is None if s has no routing entry, so nothing places s in the subtree.
     if z is None:
         return True
-    # The paper puts s in O only if z is the old parent. With the other value of old-set, s is in O
-    # whenever `has_live_hop` is false.
+    # In the paper, s is outside the subtree only if its next hop z is the old parent. The
+    # alternative puts s outside unless z is s itself or a neighbour other than the new parent.
     if rules.readings.old_set == "parent":
         return z == b_o
     return not has_live_hop(i, s, z, b_n)
 
 
 def is_child(i: Broker, s: SubscriberId, z: Interface | None, b_n: BrokerId, rules: Rules) -> bool:
-    """Return whether s, which is not in O, belongs in C (line 8, reading children)."""
+    """Return whether s is announced as part of the moving subtree, the set C (line 8).
+
+    The caller has already ruled out the set O.
+    """
     # The paper (`case _`) puts in C everything that is not in O. The other cases are stricter.
     match rules.readings.children:
         case "neither-old-nor-new":

@@ -51,9 +51,9 @@ def detach(s: Subscriber) -> Subscriber:
 def on_filters(s: Subscriber, m: Filters, rules: Rules) -> ClientReaction:
     """Correct the broker's list of filters: send SUB for missing ones, and UNS for obsolete ones.
 
-    In our repaired protocol (`rules.repeats_uns`), only SUB and UNS create a route to the
-    subscriber, and events still queued for it need a route. So if neither side has any filter, the
-    subscriber repeats the UNS of a former filter.
+    With `rules.repeats_uns`, the subscriber repeats an old UNS if neither side has any filter. Our
+    repaired protocol needs this to deliver queued events: only a SUB or UNS creates a route to the
+    subscriber.
     """
     wanted, known = set(s.wants), set(m.filters)
     if rules.repeats_uns and not wanted and not known:

@@ -32,8 +32,8 @@ def await_mig(i: Broker, s: SubscriberId) -> Broker:
 def requeue_newer(i: Broker, z: Interface, m: Mig, rules: Rules) -> Broker:
     """Queue again the events that the subscriber missed: those sent after timestamp `m.since`.
 
-    The MIG handler then replays them. Only the subscriber's previous broker does this or, with the
-    option mig-stop = routing-table, also the broker where the old route ends.
+    The MIG handler then replays them. Normally only the subscriber's previous broker requeues
+    events. With the option mig-stop = routing-table, so does the last broker of the old route.
     """
     s = m.subscriber
     history = i.history(s)

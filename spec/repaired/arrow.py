@@ -1,15 +1,17 @@
 """Check the main routing invariant of our repaired protocol, mft-pubsub-r.
 
-Take a link, and a subscriber s whose filters both ends know. Exactly one end must route to s over
-the link, or else exactly one reversal must be in flight. This is the arrow invariant (Raymond;
+Picture each broker's next hop for subscriber s as an arrow. On a link whose ends both know the
+filters of s, exactly one end must point at the other. Alternatively, exactly one reversal is in
+flight: a message that makes its receiver point at its sender. This is the arrow invariant (Raymond;
 Demmer and Herlihy).
 
-A reversal is a message that makes its sender the next hop for s. There are three kinds: a TURN, a
-handshake (BMIG) that lists s as reachable, and a claim. A claim is a filter update that also says
-"s is reached through me".
+Three messages are reversals:
+* a TURN;
+* a handshake (BMIG) that lists s as reachable;
+* a claim, which is a filter update that also says "s is reached through me".
 
-Only claims by the joiner, the end that opened the link, count. A joiner that knows s ignores the
-other end's claims, because its own claim or BMIG was sent earlier.
+A claim counts only if it comes from the joiner, the end that opened the link. The joiner ignores
+the other end's claims, because its own claim or BMIG was sent earlier.
 """
 
 from __future__ import annotations
@@ -90,8 +92,8 @@ def reversed_subscribers(m: Message, from_joiner: bool) -> Sequence[SubscriberId
         return [s for s, _ in m.turned]
     if isinstance(m, BmigOnce):
         return [s for s, _ in m.children]
-    # SUB or UNS with base version 0, and BSUB with its flag set, claim that s is reached through
-    # the sender. Only the joiner's claims count: the joiner ignores those of the other end.
+    # A BSUB with `claim` set, or a SUB or UNS with `base` 0, claims to lead to the subscriber. This
+    # counts only if the sender opened the link.
     if isinstance(m, BsubClaim):
         return (m.subscriber,) if from_joiner and m.claim else ()
     if isinstance(m, (SubSince, UnsSince)):

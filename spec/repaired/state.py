@@ -55,8 +55,8 @@ class ArrowBroker(Broker):
 
     # P_i: the next hop (a neighbour, s or LOST) of each known subscriber s
     directions: tuple[tuple[SubscriberId, Interface], ...] = ()
-    # A_i: for each subscriber that is its own next hop, the sequence number with which it attached.
-    # The default, 1, is not stored.
+    # A_i: the sequence number with which each subscriber attached here. It is stored only while the
+    # broker routes directly to that subscriber, and only if it is not 1.
     came: tuple[tuple[SubscriberId, SequenceNumber], ...] = field(
         default=(), metadata={"omit_if_empty": True}
     )
@@ -75,7 +75,7 @@ class ArrowBroker(Broker):
         publishers: tuple[PublisherId, ...],
         parent: BrokerId | None,
     ) -> Self:
-        """Return a broker without routes, which is joiner towards `parent` and host otherwise."""
+        """Return a broker without routes. It is JOINER on the link to `parent`, HOST on others."""
         roles = tuple((n, JOINER if n == parent else HOST) for n in neighbours)
         return cls(me, neighbours, subscribers, publishers, greeted=roles)
 

@@ -146,8 +146,7 @@ def variant_lines(step: Step, state: State) -> str:
         return trace
 
     _rerun(step, state, trace)
-    # Find the user's files only after the step, since that may read the disk, which a step must
-    # not.
+    # Identifying the user's files may read the disk. A step must not do that, so it is done here.
     paths = {file: Path(cell_or_path(file)) for file in numbers}
     return "; ".join(
         f"{path.name}:{format_ranges(tuple(sorted(numbers[file])))}"
@@ -220,7 +219,7 @@ def _else_lines(tree: ast.AST, texts: list[str]) -> Iterator[tuple[int, int]]:
             first = node.orelse[0].lineno
             above = range(first - 1, node.lineno, -1)
             line = next((n for n in above if texts[n - 1].strip().startswith("else:")), None)
-            # Ignore an `else:` that belongs to a nested `if`. One can be found if this branch is an
-            # `elif`.
+            # If this branch is an `elif`, the `else:` found may belong to an `if` nested in the
+            # preceding body. Ignore it then.
             if line is not None and line > (node.body[-1].end_lineno or 0):
                 yield line, first

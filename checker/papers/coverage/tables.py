@@ -1,9 +1,9 @@
 """Share cached handler results between searches, and still measure each search's line coverage.
 
-A cache hit runs no code, so the lines behind a cached result would not count as covered by a later
-search. `CoveringTables` therefore keeps a second copy of each result, with the lines that produced
-it. `hide_results` empties the ordinary cache between searches. When the next search misses that
-cache, it takes the second copy and marks its lines as covered, without running the handler.
+A cache hit runs no code, so a later search would seem to cover fewer lines. `CoveringTables`
+therefore has a second cache, which stores each result with the lines that it ran. `hide_results`
+empties only the ordinary cache between searches. The next search then finds the result in the
+second cache, and marks the stored lines as covered.
 """
 
 from __future__ import annotations

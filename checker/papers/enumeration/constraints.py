@@ -209,9 +209,9 @@ def _count_constraint(problem: ScenarioEncoding, match: re.Match[str]) -> z3.Boo
 
 
 def _pair_constraint(problem: ScenarioEncoding, i: int, j: int, relation: str) -> z3.BoolRef:
-    """Return the formula: the moves or publications `i` and `j` are concurrent, or are ordered.
+    """Return the formula that relates two moves or publications, `i` and `j`.
 
-    They must be concurrent if `relation` is " concurrent". Otherwise either order will do.
+    If `relation` is " concurrent", they must be concurrent. Otherwise one must precede the other.
     """
     return (
         problem.concurrent(i, j) if relation == " concurrent" else z3.Not(problem.concurrent(i, j))

@@ -114,8 +114,9 @@ def draw_filters(choose: Choose, size: ScenarioSize, overlapping: bool) -> list[
     if not overlapping:
         return [(f,) for f in draw_covering(choose, users, size.filters)]
     filters = range(size.filters)
-    # `users` counts the subscribers and events. Each filter goes to one of them, and to each of the
-    # others if `choose(2)` is 1. So shrinking the choices towards 0 removes overlaps.
+    # Give each filter to one random owner among the subscribers and events (`users`). Each other
+    # user gets it too if `choose(2)` is 1. Smaller choices thus mean less overlap, which helps
+    # shrinking.
     owners = [choose(users) for _ in filters]
     return [
         tuple(f for f in filters if owners[f] == user or choose(2)) or (choose(size.filters),)

@@ -389,8 +389,8 @@ class ScenarioEncoding:
         self.add_constraints()
         for placement in _solutions(self.solver, choices):
             candidate = self.candidate(placement)
-            # The renamings that leave the clients and events unchanged. None means that some
-            # renaming gives a smaller placement, so this one is a duplicate.
+            # `symmetries` has the renamings that leave the clients and events unchanged. It is None
+            # if this placement is a duplicate: a renaming makes it lexicographically smaller.
             symmetries = stabiliser(candidate, self.bounds.rooted)
             if symmetries is not None:
                 yield from self.completions(

@@ -282,8 +282,8 @@ class Scenario:
         free = self.free
         published = {move.event for move in self.moves}
         unpublished = sum(event.name not in published for event in self.events)
-        # Count the possible subscriptions (subscriber, filter), and those held after the listed
-        # moves.
+        # `pairs` counts all possible (subscriber, filter) subscriptions. `held` counts the
+        # subscriptions that exist once the listed moves have run.
         pairs = len(self.subscribers) * len(self.filters)
         held = sum(len({*s.filters}) for s in self.subscribers)
         held += sum(move.do == "subscribe" for move in self.moves)

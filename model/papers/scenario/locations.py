@@ -39,7 +39,8 @@ def to_scenario_error(problem: FieldError, where: str, data: Any, text: str) -> 
             move_id if isinstance(move_id, str) and NAME.fullmatch(move_id) else path[1],
             *path[2:],
         )
-    # The path's first `depth` keys are shown as a [header], unless the value stands in its place.
+    # Show the first `depth` keys as a [header]. If the bad value is the section itself, show
+    # `section = value` instead.
     depth = HEADER_DEPTH.get(str(path[0]), 0) if path else 0
     depth = depth if len(path) > depth or (len(path) == depth and problem.actual is None) else 0
     section, keys = format_path(path[:depth]), format_path(path[depth:])

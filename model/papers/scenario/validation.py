@@ -466,8 +466,8 @@ def log10_interleavings(scenario: Scenario) -> float:
         (usable.join, len(scenario.late_subscribers()) * brokers),
     )
     steps = len(ordered) + sum(budget for budget, _ in free)
-    # Divide steps! by, for each move, the number of moves in its set `bit`. lgamma(n + 1) is
-    # ln(n!).
+    # The hook length formula: divide steps! by one factor per move. The factor counts the move and
+    # all moves that wait for it. lgamma(n + 1) is ln(n!).
     logarithm = math.lgamma(steps + 1) - sum(
         math.log(descendants.bit_count()) for descendants in bit.values()
     )

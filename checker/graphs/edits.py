@@ -65,8 +65,9 @@ def without_nodes(graph: Graph, gone: Sequence[str]) -> Edited:
 def contractions(
     current: Callable[[], Graph], later: Callable[[], list[Link]] = list
 ) -> Iterator[Edited]:
-    """Yield graphs in which two linked nodes are merged, once under each node's name.
+    """Yield graphs in which two linked nodes are merged, and all nodes are renumbered.
 
+    Each pair is tried twice: the merged node takes either node's place in the order of names.
     `later` lists links that come up during the run. Their ends are merged too.
     """
 

@@ -14,8 +14,8 @@ The main process repeats a task that raises, or that gets a new warning from the
 checks for side effects). Errors and warnings thus have the order and tracebacks of a single
 process.
 
-On a signal or at the time limit, the main process tells the workers to stop shrinking, and takes
-their best run so far.
+Only the main process handles signals and the time limit. In either case, it tells the workers to
+stop shrinking, and takes their best run so far.
 
 Workers that the user has not asked for are *optional*, and must never fail a hunt. If one cannot
 start, dies or raises, all are closed, and the main process goes on alone.

@@ -86,7 +86,8 @@ class Playback(ClockSource):
             if 0 <= self.taken < len(values) and values[self.taken][0] == name:
                 self.taken += 1
                 return values[self.taken - 1][1]
-            # The log has no more readings. Make one up, since a blocked node would stop time.
+            # The log lacks this reading, perhaps because it was cut off. Make one up, since a
+            # blocked node would stop time.
             self.taken = MADE_UP
             self.logged.is_missed = not values
         return next((value for other, value in reversed(values) if other == name), 1)

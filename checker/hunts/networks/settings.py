@@ -74,8 +74,8 @@ class NetworkHunt:
     def sample(self, size: int) -> Graph:
         """Return a graph that the model accepts, of this size or else a similar size.
 
-        If the model accepts none, return a refused graph. A `size` outside the hunt's range gets an
-        unchecked graph.
+        If the model refuses every graph that is tried, return a refused one. The graph is not
+        checked if the user gave a topology, or if `size` is outside the hunt's range.
         """
         rng = Random(0)
         exact = range(size, size + 1)

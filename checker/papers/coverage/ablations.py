@@ -3,6 +3,9 @@
 This implements the deprecated options `--reading NAME=taken-out`, where NAME is a key of `EDITS`.
 Most removals make the same edit as one deliberate bug in `mutants.toml`, but some change several
 lines.
+
+An edit must not add or remove a line. This keeps line numbers valid for coverage, and lets edits be
+combined.
 """
 
 from __future__ import annotations

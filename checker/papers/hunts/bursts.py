@@ -269,7 +269,7 @@ class BurstDriver(ScenarioDriver):
             self.take(("attach", client, self.pick(self.brokers)))
 
     def work(self) -> None:
-        """Take the protocol's steps, except those blocked by a node that has stopped reading."""
+        """Take the protocol's steps. If a node has stopped reading, skip those that `is_held`."""
         network = self.network
         for _ in range(network.patience() if self.deaf else 0):
             steps = [step for step in network.enabled if not self.is_held(*step)]

@@ -271,7 +271,7 @@ def finer_tick(scale: Scale, durations: Sequence[Duration]) -> Scale | None:
         return None
     longest = max(each.high for each in durations)
     # The new tick must preserve the order of the durations. Durations far shorter than the longest
-    # are exempt.
+    # are exempt, since only their rounding error matters.
     comparable = [each for each in durations if each.high * FEW_TICKS >= longest]
     ticks = (tick for tick in round_ticks(scale.tick // 2) if keeps_order(tick, comparable))
     tick = next(ticks, 1)

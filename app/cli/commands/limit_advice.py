@@ -46,7 +46,7 @@ def network_hunt(question: GraphHunt, result: Result, is_hunt: bool) -> Command 
     """Return a command that hunts the user's model with bursts.
 
     If the model needs an edit first, the command's description says so. Return None if this run
-    already used bursts, or if the model has no move to repeat.
+    already allowed bursts, or if the model fails to load or has no move to repeat.
     """
     given = {name: value for name, value in (question.params or {}).items() if name != GRAPH}
     system = loaded(question, given)

@@ -39,7 +39,8 @@ from roamcheck.nodes.snapshot import Snapshot
 # A trace is folded only if that hides more than this many steps, not counting clock ticks. A cycle
 # of at most this many steps is shown whole, since its lack of progress is the failure.
 FEW_STEPS = 10
-# The most steps that stay shown because they make a property true or false. The last are kept.
+# The most steps that stay shown because they make a property true or false. Each of many moves may
+# do that, so only the last are kept.
 MAX_TRUTH_STEPS = 4
 MAX_CHANGES = 6  # listed per node in a fold; a dict may gain a key in every round
 # The next three lengths count only steps with news. Each such step prints about four lines.

@@ -1,7 +1,8 @@
 """Find every initial state that starting a network's nodes in some order can produce.
 
-No `start` handler sees another's effects. But the order can matter to two kinds of node: a receiver
-on a `synchronous` link, which delivers at once, and an *observer*, which monitors other nodes.
+Nodes start concurrently, so any order is possible. No `start` handler sees another's effects. But
+the order can matter to two kinds of node: a receiver on a `synchronous` link, which delivers at
+once, and an *observer*, which monitors other nodes.
 
 Running all n! orders would be too slow. So the deliveries and observer calls that one `start`
 causes are treated as a *thread*. The threads are interleaved, and equal states are merged. That

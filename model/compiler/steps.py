@@ -171,9 +171,9 @@ class StepFactory:
         # A message's fairness class must not depend on its position ("which") in the channel.
         subject = tuple(pair for pair in arguments if pair[0] != "which")
 
-        # Steps are grouped into classes, and fairness forces some step of each class to happen. An
-        # unlimited loss shares the class of the message's delivery, so that a message cannot be
-        # lost forever.
+        # Steps are grouped into classes. Fairness keeps an enabled class from being ignored
+        # forever. An unlimited loss shares the class of the message's delivery, so that a message
+        # cannot be lost forever.
         def fairness_class(choice: int, slots: StepContext) -> Hashable:
             detail = branching.fairness_keys(slots)[choice]
             return ExactTuple(("deliver" if is_fair_loss else action, subject, detail))

@@ -58,8 +58,9 @@ class ScenarioBudget:
     def spent(self, losses_left: str) -> bool:
         """Return whether no free moves remain, ignoring the optional ones.
 
-        Early retransmissions and heartbeat periods are always optional. Losses are optional unless
-        `losses_left` is "not-spent".
+        Early retransmissions and heartbeat periods are always optional. Losses are optional too,
+        since an execution with fewer losses than allowed is still complete. But they are required
+        if `losses_left` is "not-spent".
         """
         optional = () if losses_left == "not-spent" else ("losses", *HEARTBEAT_BUDGETS)
         unspent = (name for name, n in self.left if n and not name.startswith(JOIN_OF))

@@ -1,6 +1,6 @@
 """Records how many random runs a sweep (a batch of runs) plans, in its manifest `sweep.json`.
 
-If fewer runs are stored than were planned, the sweep was killed.
+If fewer runs are stored than were planned, the sweep has not finished.
 
 The version of Hypothesis is recorded too, because another version draws different runs from the
 same seed. Those runs are still valid, so a mismatch only causes a warning.

@@ -321,9 +321,7 @@ class ProgramRuntime(Runtime, FreezerHooks, ModelHooks, CheckerHooks, ExplorerHo
 
     @override
     def diagnosis(self, plain: object) -> Any:
-        """Return the class that explains an endless search, e.g. by a counter that grows in a
-        task.
-        """
+        """Return the object that explains an endless search, e.g. by a growing counter."""
         from .diagnosis.growth import ProgramDiagnosis
 
         return ProgramDiagnosis()

@@ -15,6 +15,7 @@ a step differ, the search restarts without it.
 
 A program may hold an object that cannot be read, such as a C parser. Until that object is gone, the
 program is *compared by history*: its state includes a digest of the previous state and the call.
+Handlers are repeatable, so these two determine the unreadable part.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
 from calling the real system. Each node is built from a `Blueprint`: its class and constructor
 arguments.
 
-One check may build the model several times, e.g. after finding that states must include a global. A
+One check may build the model several times, e.g. after finding that states must include the time. A
 `Precision` records what each build has needed and assumed.
 """
 
@@ -175,8 +175,8 @@ class ProgramNodes(ClassNodes):
     def begin_build(self, learned: Learned) -> None:
         """Prepare to build the model again, with the settings in `learned`.
 
-        These say which globals and clock details belong to a state. If they have changed, the known
-        node states are dropped, since states are now compared differently.
+        These say how much detail a state holds, such as the time. The known node states are dropped
+        if the settings have changed, or if an import has changed the globals.
         """
         has_new_settings = learned.runtime_settings != self.precision.limits
         if has_new_settings:

@@ -25,7 +25,7 @@ class PatientTimeouts(UntimedTimeouts):
     ) -> None:
         """Prepare the timeout steps of `node`.
 
-        `on_busy` is called if a timer finds messages in flight.
+        `on_busy` is called if a timer finds messages in flight, or a program with unfinished work.
         """
         super().__init__(factory, node, on_busy, is_early)
         layout = self.layout

@@ -43,8 +43,8 @@ class Routine:
     ) -> None:
         """Begin to watch the run's timers.
 
-        `appointment` is the later period to which the clock has just jumped, if any. The run then
-        ignores distant timers, which further jumps will reach.
+        `appointment` is the later period that the run has just reached, if any. The run then does
+        not wait for distant timers, which later jumps of the clock will reach.
         """
         self.appointment = appointment
         self.bound = bound
@@ -166,7 +166,7 @@ class Routine:
     def awaits_limit(self, event: Event) -> bool:
         """Return whether the run must go on because a program's counter may yet reach a limit.
 
-        The first run never waits for that, since it is repeated once its endless loops are known.
+        A run that knows of no endless loops does not wait. If it finds any, it is repeated anyway.
         """
         now = self.schedule.now
         if not self.habits.has_loops or self.whole.steps >= self.bound.last_step:

@@ -48,8 +48,8 @@ MILLISECOND = 1_000 * MICROSECOND
 # states forever.
 MAX_DRIFTING_STEPS = 20
 # These asyncio functions read the clock only to set a timer, so the program does not learn the
-# time. Each value is the number of readings that one call makes, which are ignored. `timeout_at` is
-# not listed: its deadline comes from the program, so its firing reveals the time.
+# time. Each value is the number of readings from the call until the timer is set. They are ignored.
+# `timeout_at` is not listed: its deadline comes from the program, so its firing reveals the time.
 READINGS_OF_WAIT = {"BaseEventLoop.call_later": 2, "timeout": 3}
 # These modules note when an SQL statement was compiled, only to log its age. Whether it is compiled
 # depends on a cache that all programs share, so their readings must not change a clock.

@@ -19,7 +19,8 @@ The simulated clock stands still between timers, unlike a real one. That has two
   its `Slack` says how it could differ. `clock.uses` warns if the program relies on it.
 
 `clock.time.now` is in nanoseconds, and starts at `EPOCH`. A clock's *origin* is what it shows then.
-Uses of a reading by the checker itself do not count.
+Every reading lies between half of its origin and `LATEST`. Uses of a reading by the checker itself
+do not count.
 """
 
 from __future__ import annotations

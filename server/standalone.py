@@ -58,8 +58,8 @@ def awaits_socket(node: SocketNode, peer: str) -> bool:
 def should_dial(node: SocketNode, peer: str) -> bool:
     """Return whether to dial `peer`, a neighbour in the initial state.
 
-    Dial if the link was never connected. Also redial a link that broke, unless a driver is in
-    charge or the node has requests pending. A link closed on purpose stays closed.
+    Dial if the link was never connected. Also redial a link that broke, unless the node has
+    requests pending. Never dial if a driver is in charge, or if the link was closed on purpose.
     """
     is_lost = not (node.node.state.linked(peer) or peer in node.closed_peers or node.has_requests())
     return awaits_socket(node, peer) or (node.driver is None and is_lost)

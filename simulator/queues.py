@@ -71,7 +71,7 @@ class Queues:
         return lengths
 
     def key(self, slot: Slot, state: tuple[Any, ...]) -> QueueKey:
-        """Return the key of the FIFO queue in `slot`.
+        """Return the key of the FIFO queue in `slot`, which must not be empty.
 
         A TCP connection always keeps the same key, even if it ends or its messages change slots.
         """

@@ -119,7 +119,8 @@ class Rep:
 
     event: EventId
     subscriber: SubscriberId
-    timestamp: int = field(default=0, metadata=ADDED)  # the broker's clock on sending e
+    # With the option replay = since-timestamp: the broker's clock when it sent e.
+    timestamp: int = field(default=0, metadata=ADDED)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ step stays, but loses the lines that are redundant or concern only a library:
 * The sending is also shown if the message may get stale. That means a delay, a fault, passing time
   or a change of the user's data while it is in flight.
 * A task is mentioned only when it reaches another line of the user's code.
-* A connection is named only if its nodes have several.
+* A delivery normally omits its connection's name if the two nodes have no other connection.
 * Consecutive executor jobs of one program share a headline.
 """
 

@@ -1,12 +1,13 @@
 """Pick the timers to name when a trace explains why a delay has caused a failure.
 
 An example is "the reply is delayed by 5 s, so the client's timeout fires first". The search *aims*
-each delay at a timer: it makes the delay just long enough for that timer to fire first. It reports
-the shortest delay that fails. So the sentence names that timer, with two exceptions:
+each delay at a timer. That timer then fires just before the delayed input, or just before a timer
+that the input starts. The search reports the shortest delay that fails. So the sentence names the
+timer that was aimed at, with two exceptions:
 
 * The timer is the pause before a retry. Then the timeout that led to the retry is named too.
-* The timer is irrelevant, such as a poll. Then a timeout that expires after the delay is named
-  instead.
+* The timer is irrelevant, such as a poll. Then a later timeout that expires because of the delay is
+  named instead.
 
 If no timer qualifies, the length itself matters, as for a token that expires.
 """

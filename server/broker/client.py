@@ -260,7 +260,9 @@ class Client:
             await asyncio.sleep(REDIAL_SECONDS)
 
     async def _unsubscribe_all(self) -> None:
-        """If connected, remove all filters, and wait until the brokers have seen the removals."""
+        """If connected, remove all filters, and wait for the reachable brokers to answer a
+        probe.
+        """
         session = self._session
         if session.link and session.state.wants:
             for text in session.state.wants:

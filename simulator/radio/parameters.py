@@ -52,7 +52,8 @@ class RadioParameters:
     cell: float = 5.0  # m, within which there is no path loss; default
     near: float = 55.0  # dB, the path loss at one metre; default
     exponent: float = 2.4  # of the path loss; default
-    # With Castalia's default of 4, configuration C2 loses more publications than the papers report.
+    # With Castalia's default of 4, configuration C2 loses more publications than the published
+    # runs.
     shadow: float = 0.0  # dB, the standard deviation of shadowing per pair of cells; inferred
     skew: float = 1.0  # dB, the standard deviation between the two directions; default
     noise: float = -100.0  # dBm; default

@@ -6,12 +6,13 @@ flight: a message that makes its receiver point at its sender. This is the arrow
 Demmer and Herlihy).
 
 Three messages are reversals:
+
 * a TURN;
 * a handshake (BMIG) that lists s as reachable;
 * a claim, which is a filter update that also says "s is reached through me".
 
-A claim counts only if it comes from the joiner, the end that opened the link. The joiner ignores
-the other end's claims, because its own claim or BMIG was sent earlier.
+A claim counts only if it comes from the joiner, the end that opened the link. A joiner that knows s
+ignores the other end's claims, because its own claim or BMIG was sent earlier.
 """
 
 from __future__ import annotations

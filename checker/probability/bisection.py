@@ -5,11 +5,13 @@ those of its successors. Sweeps converge slowly in a strongly connected componen
 rarely left.
 
 So we guess values near the middle of the bounds, and sweep. If no value falls, the guess is a lower
-bound. If none rises, it is an upper bound. A few sweeps suffice if the SCC's states mix quickly.
+bound, since more sweeps would raise it to the solution. If none rises, it is an upper bound. A few
+sweeps suffice if the SCC's states mix quickly.
 
-A sweep may move a value by only 1e-18, which a float near 0.5 would lose. So we subtract an often
-visited state's value from all values, which leaves the equations valid. Subtracting the median
-would leave too much, since most states are reached only after several message losses.
+A sweep may move a value by only 1e-18, which a float near 0.5 would lose. But the SCC's values are
+nearly equal. So we subtract an often visited state's value from all values, which leaves the
+equations valid. The median would not do. Most states are reached only after several message losses,
+and their values differ by far more than a sweep moves them.
 """
 
 from __future__ import annotations

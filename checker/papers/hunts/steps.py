@@ -223,7 +223,8 @@ class InPlace(StepExecution):
             self.dequeue(names[compiled.footprint.takes])
         for slot, value in effect.items():
             name = names[slot]
-            # A step overwrites only the states of nodes, which are the slots named by a string.
+            # These compiled steps overwrite only the states of nodes, whose slots are named by a
+            # string.
             if isinstance(name, str) and value is not self.value(name):
                 self.values[name] = self.layout.wrap_node(name, value)
                 self.called[name] = None

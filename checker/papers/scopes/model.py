@@ -55,8 +55,9 @@ from .publishing import publication_steps
 from .scopes import Scope, Sizes, moves_of
 from .views import with_views
 
-# Moves stop once a queue has more copies of one event than this, which keeps the states finite.
-# Each link failure can add a copy: the sender may get an event back although it did arrive.
+# Moves stop once a queue has more copies of one event than this, which keeps the states finite. A
+# failing link may return an event that did arrive, if the link uses acknowledgements or leaves its
+# sender in doubt. So each link failure can add a copy.
 MAX_COPIES = 1
 KINDS_BY_ACTION = {"detach": "client-move", "attach": "join"}  # other actions keep their name
 

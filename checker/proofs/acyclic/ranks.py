@@ -363,7 +363,7 @@ class Samples:
 class RankGuesser:
     """Finds the rank that the protocol's author meant, even if a faulty step contradicts it.
 
-    It picks the rank that the fewest steps contradict. If the code is faulty, a rank that fits all
+    It prefers a short rank that few steps contradict. If the code is faulty, a rank that fits all
     runs does so by accident, and its proof would blame a correct step.
     """
 

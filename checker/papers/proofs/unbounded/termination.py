@@ -279,7 +279,7 @@ def termination(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
         if step in MOBILITY:
             continue
         verb, claim = stays if step == change_filters else falls
-        # `Frame`'s facts must still hold after the step.
+        # `Frame`'s facts must still hold after the step, since the next step relies on them.
         afterwards = z3.And(keeps_link, fit, claim)
         cases = [z3.Implies(path, restater(after)(afterwards)) for path, after in transitions(step)]
         yield Obligation(f"{step.name} {verb} the measure", premises, z3.And(cases))

@@ -1,4 +1,4 @@
-"""Let any part of the checker send a warning about the user's function that is now running.
+"""Let helper code reach the purity checks of the user's function that is now running.
 
 The user's functions, such as an immutable node's handlers, run under *guards*, which check that
 they are pure. `ACTIVE` holds the guards of the running call, so they need not be passed down as an

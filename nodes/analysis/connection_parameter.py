@@ -47,8 +47,8 @@ def connection_passing(
         if (passing := connection_passing(inner, count, event, depth + 1)) is None:
             continue
         is_declared = hasattr(function, "__wrapped__")
-        # The wrapper has its own `connection` parameter, which may mean something else, such as a
-        # database connection.
+        # The wrapper's code names "connection", so it may pass its own value, such as a database
+        # connection.
         if names_connection(function) and not is_declared:
             return Passing.BLOCKED if has_default(inner) else None
         if not has_code(function) or (

@@ -213,7 +213,7 @@ def outcomes_in_any_order(
         return len({frozenset(keyed(outcomes, is_strict)) for outcomes in results}) == 1
 
     def is_broadcast(results: list[list[Outcome]]) -> bool:
-        """Return whether two set orders give the same outcomes, up to a harmless order of sends."""
+        """Return whether two set orders reorder the sends, but change nothing observable."""
         are_reordered = [*map(outcome_key, results[0])] != [*map(outcome_key, results[1])]
         return are_reordered and agree(results, where.event in MAY_ORDER)
 

@@ -176,8 +176,8 @@ def similar_names(kind: type, mentions: Mentions) -> Iterator[LintProblem]:
         if not missing and not fits and fits_method(kind, name, "start"):  # it takes only `self`
             continue
         if name not in mentions and not mentions.is_registered(name, vars(owner)[name]):
-            # Only warn of a name in another style, such as `onLinkDown`, since it may be meant for
-            # another framework.
+            # A name in another style, such as `onLinkDown`, gets a warning instead of an error. It
+            # may be meant for another framework.
             code = None if event in (*similar, stem) else Code.UNUSED_HANDLER
             yield LintProblem(
                 f"{method} is never called; did you mean {event}?", code, subject=method
@@ -405,8 +405,8 @@ def discarded_results(kind: type) -> Iterator[LintProblem]:
             owner = {"self": kind, "super()": kind.__mro__[1]}.get(receiver)
             method = getattr(owner, last, None) if owner else None
             if is_frozen and last in ("replace", "_replace", kind.__name__):
-                # Only warn for `act`, which may be an ordinary method, and for `_replace`, which
-                # need not be a NamedTuple's.
+                # Give a warning instead of an error for `act`, which may be an ordinary method. Do
+                # the same for `_replace`, which need not be a NamedTuple's.
                 is_error = name in METHODS and last != "_replace"
                 yield LintProblem(
                     advice, None if is_error else Code.DISCARDED_RESULT, subject=prefix

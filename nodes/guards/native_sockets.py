@@ -1,14 +1,15 @@
 """Keep C libraries, such as database drivers, off the real network during a check.
 
-Python cannot see their socket calls. But every driver ends up in a few functions of libc, such as
-`connect`. A library calls each through a *slot* that holds the function's address. This module
-*diverts* the library by writing the address of a replacement there (see `linkage.py`).
+Python cannot see their socket calls, and no list of drivers would be complete. But every driver
+ends up in a few functions of libc, such as `connect`. A library calls each through a *slot* that
+holds the function's address. This module *diverts* the library by writing the address of a
+replacement there (see `linkage.py`).
 
 No exception can pass through C code. So a forbidden call fails as if the network were down, and the
 exception is raised as soon as the library returns to Python.
 
 After the check, the slots are restored. But a library stays diverted if one of its own threads was
-refused a call, since that thread will retry.
+refused a call. That thread still has the model's work queued, and will retry.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Find what grows without bound in an asyncio program, to explain why a search does not end.
 
-The programs are run once without faults, in a `LongRun`. The timers of one program, the *leader*,
-fire first. In a *hasty* run they even fire before messages arrive. Each time a timer fires, a
-*round* ends.
+Several runs without faults are tried, each a `LongRun`. In each run, the timers of one program, the
+*leader*, fire first. In a *hasty* run they even fire before messages arrive. Each time a timer
+fires, a *round* ends.
 
 Every so many rounds, the numbers and lengths in each program are summed by *place*: an attribute of
 a class, or a variable of a function. A sum that keeps rising is reported. Attribute paths would not

@@ -131,10 +131,11 @@ def check_overlay(scenario: Scenario, component: Mapping[str, list[str]]) -> Non
 
 
 def overlay_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
-    """Yield a warning for each "link-up" or "link-down" move that can never happen.
+    """Yield a warning for each link move that a heartbeat overlay can never enable.
 
-    With heartbeats, these moves bring two brokers into and out of radio range. There is no warning
-    if the scenario allows unscripted `link_changes`, which could enable any such move.
+    With heartbeats, "link-up" and "link-down" bring two brokers into and out of radio range. There
+    is no warning if the scenario allows unscripted `link_changes`, which could enable any such
+    move.
     """
     if scenario.overlay is None or scenario.free.link_changes:
         return

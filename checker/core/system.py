@@ -200,7 +200,7 @@ class System(ABC):
 
     @abstractmethod
     def with_random_losses(self, keys: Collection[str | tuple[str, str]] | None) -> Self:
-        """Return a copy in which channels may lose any number of messages, each from the front.
+        """Return a copy in which a channel may always lose a message instead of delivering it.
 
         `keys` selects the channels, as in `Network.losses`; None selects all. Raises UsageError if
         the model has a feature for which no probability can be computed.
@@ -312,7 +312,7 @@ class ModelBuilder(ABC):
         return model, context
 
     def can_exclude(self, error: BaseException) -> bool:
-        """Return whether the search can be repeated without the steps that raise `error`."""
+        """Return whether the steps that raise `error` can be excluded, and are not excluded yet."""
         return False
 
     @abstractmethod

@@ -313,7 +313,7 @@ class EdgeScan:
 
 
 def scan(task: EdgeScan, batches: Batches) -> Iterator[pa.RecordBatch]:
-    """Write the edges that may lie on a cycle, and yield one report per partition and depth."""
+    """Write the edges that may lie on a cycle, and yield a report for each file written."""
 
     def scan_partition(job: LevelJob, partition: int) -> Iterator[pa.RecordBatch]:
         expander = job.expander(partition)

@@ -6,7 +6,7 @@ happen (`earliest`), and until it must (`latest`). An *event* is any step other 
 Items are hard to follow from state to state, since two messages can be equal, and a restarted timer
 can look like the old one. So each item's `latest` is replaced by a unique number, its *tag*, and
 the events are run again. An event only copies counters and tests them for zero. So a tag stays with
-its item, and an item without a tag is new.
+its item, and an item without a tag is new. This way, the module need not know what each fault does.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ delays of all timers and messages (*items*):
 
 Each rule bounds the difference of two times. But the solver must guess whether a released item was
 overdue. It first makes the *choice* that the ticks suggest, and reverses it only if that leads to a
-contradiction.
+contradiction. If no duration was rounded, the first choice is always right.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Buffers for the successors of a batch of states, before the search knows which are new.
 
-Each successor is a *candidate*: it is stored only as its step and its fingerprint (hash). Each
-state of the batch is a *row*, and one thread expands a *range* of consecutive rows. Native
-functions (kernels) fill the buffers from cached results of the steps.
+Each successor is a *candidate*. The buffers hold its step and its fingerprint (hash), but not its
+values. Each state of the batch is a *row*, and one thread expands a *range* of consecutive rows.
+Native functions (kernels) fill the buffers from cached results of the steps.
 """
 
 from __future__ import annotations

@@ -193,8 +193,8 @@ class CheckTables:
             self._affected[slots] = self._checks_reading(slots)
         # A leading slot is one with which the lookup of a multi-slot check can start.
         leading_slots, several, single = self._affected[slots]
-        # Steps share their rows if they change the same slots and write equivalent values to the
-        # leading slots. Values of one class are equivalent.
+        # Step effects share their rows if they change the same slots and write equivalent values to
+        # the leading slots. Values of one class are equivalent.
         written = [new_ids.get(slot, -1) for slot in leading_slots]
         key = (slots, tuple([self._aliases.get(value, value) for value in written]))
         if key not in self._trigger_ranges:

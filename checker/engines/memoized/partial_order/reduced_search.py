@@ -65,7 +65,8 @@ class ReducedSearch(ReferenceSearch):
         """Yield (step, successor) for each step in a stubborn set of state i.
 
         If the set leads only to states that are already expanded, yield all enabled steps instead.
-        Otherwise a step could be postponed forever along a cycle. This is the cycle proviso.
+        Otherwise a step could be postponed forever along a cycle. This is the cycle proviso. It
+        works because, from any state, a path of increasing ids ends in a state that skips no step.
         """
         row = self.states[i]
         try:

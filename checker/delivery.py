@@ -169,7 +169,7 @@ class Script(ABC):
         """Return how often a message is sent on average, until it is acknowledged."""
         return min((1 - self.rate) ** -2, MAX_TRIES)
 
-    def shared_patience(self, position: int, has_timers: bool) -> float:
+    def max_wait_steps(self, position: int, has_timers: bool) -> float:
         """Return how many protocol steps to wait for quiescence, in a run of a `ModelWorkload`.
 
         The limit lets each subscription reach each broker. It grows with the `position` in the

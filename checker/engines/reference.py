@@ -53,7 +53,7 @@ from roamcheck.nodes.violation import Violation
 
 from .admissions import Admissions
 from .context import NO_CONTEXT, SearchContext
-from .liveness.early_cycles import ListLookout
+from .liveness.early_cycles import ListCycleSearch
 from .liveness.graph import PRUNED, Adjacency, ListGraph
 from .liveness.properties import LIVENESS, LivenessResult, check_liveness
 
@@ -120,7 +120,7 @@ class ReferenceSearch:
         self.pruned: set[State] = set()  # the states that violate the state constraint
         self.admissions = Admissions(context.cut_offs)
         self.liveness = LivenessResult()
-        self.lookout = ListLookout(model, context.findings, first)
+        self.lookout = ListCycleSearch(model, context.findings, first)
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.is_reduced = False  # whether a subclass skips steps, and so may miss shortest paths
         self.counterexamples: dict[str, Counterexample] = {}

@@ -57,16 +57,23 @@ class RangeSet:
         """Add a range that is not empty."""
         low = bisect_left(self.bounds, numbers.start)
         high = bisect_right(self.bounds, numbers.stop)
-        self.bounds[low:high] = [*in_gap(numbers.start, low), *in_gap(numbers.stop, high)]
+        self.bounds[low:high] = [
+            *bound_if_outside(numbers.start, low),
+            *bound_if_outside(numbers.stop, high),
+        ]
 
     def missing(self, numbers: range) -> list[range]:
         """Return the parts of a range that are not in the set. The range is not empty."""
         low = bisect_right(self.bounds, numbers.start)
         high = bisect_left(self.bounds, numbers.stop)
-        ends = [*in_gap(numbers.start, low), *self.bounds[low:high], *in_gap(numbers.stop, high)]
+        ends = [
+            *bound_if_outside(numbers.start, low),
+            *self.bounds[low:high],
+            *bound_if_outside(numbers.stop, high),
+        ]
         return [*map(range, ends[::2], ends[1::2])]
 
 
-def in_gap(number: int, position: int) -> list[int]:
+def bound_if_outside(number: int, position: int) -> list[int]:
     """Return [number] if its `position` in `RangeSet.bounds` is outside all ranges, or else []."""
     return [] if position % 2 else [number]

@@ -149,7 +149,7 @@ class Stubs:
                 " file, and use that name only in the stub"
             )
 
-    def idle_namesakes(self, function: str) -> list[str]:
+    def uncalled_stubs_named(self, function: str) -> list[str]:
         """Return the names of the user's unused stubs that end like `function`.
 
         For example, "mylib.sleep" ends like "time.sleep".

@@ -144,7 +144,7 @@ def refuse(name: str, advice: str) -> NoReturn:
     effects: Any = RUNNING.effects
     # If the user has written a stub for a function of this name, and it is unused, mention it. It
     # may have been meant for this call.
-    for path in () if effects is None else effects.definition.stubs.idle_namesakes(name):
+    for path in () if effects is None else effects.definition.stubs.uncalled_stubs_named(name):
         advice += f"; the stub {path!r} has no effect on this call, so stub its caller"
     stop(f"calls {caller.function or name}() {caller.place}: {advice}")
 

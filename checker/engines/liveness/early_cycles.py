@@ -99,7 +99,7 @@ class EarlyCycleSearch:
                 self.look(graph_of, min(self.next_size, expanded))
 
 
-class ListLookout(EarlyCycleSearch):
+class ListCycleSearch(EarlyCycleSearch):
     """The early cycle search of the Python engines.
 
     Its methods take the search as an argument, since storing it would create a reference cycle.

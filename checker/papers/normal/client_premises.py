@@ -19,7 +19,7 @@ from .names import Renaming
 READS_FORMER = "depends on a subscriber's former broker"
 
 
-def reacts_so(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
+def gives_reaction(layout: RecordingLayout, call: LocalCall, expected: Reaction) -> bool:
     """Run a modified handler call, and return whether it gives the reaction `expected`.
 
     The call is also recorded for the other tests of handlers, since it may reach new code. For
@@ -52,7 +52,7 @@ class FormerBrokerTest:
             return "keeps or passes on a subscriber's former broker"
         for chosen in self.choices:
             real = LocalCall(chosen(call.own), call.event, chosen(call.arguments))
-            if not reacts_so(self.layout, real, Reaction(*map(chosen, expected))):
+            if not gives_reaction(self.layout, real, Reaction(*map(chosen, expected))):
                 return READS_FORMER
         return None
 
@@ -70,7 +70,9 @@ class VisitTest:
             return None
         if not own.publishers and call.event != "restart" and not self.is_about_publisher(call):
             present = Reaction(self.with_publisher(expected.own), expected.sends)
-            if not reacts_so(self.layout, call._replace(own=self.with_publisher(own)), present):
+            if not gives_reaction(
+                self.layout, call._replace(own=self.with_publisher(own)), present
+            ):
                 return PremiseWarning("depends on whether the publisher is attached")
         if not all(map(self.ignores_visit, (own, expected.own))):
             return PremiseWarning("has a state that the publisher's arrival or departure changes")
@@ -88,10 +90,10 @@ class VisitTest:
         (p,) = self.layout.publisher
         present = self.with_publisher(i)
         absent = ArrowBroker.unlinked(i, p) if isinstance(i, ArrowBroker) else Broker.unlinked(i, p)
-        if not reacts_so(self.layout, LocalCall(present, "link_down", (p,)), Reaction(absent)):
+        if not gives_reaction(self.layout, LocalCall(present, "link_down", (p,)), Reaction(absent)):
             return False
         arrived = Reaction(self.with_publisher(absent))
-        if not reacts_so(self.layout, LocalCall(absent, "link_up", (p,)), arrived):
+        if not gives_reaction(self.layout, LocalCall(absent, "link_up", (p,)), arrived):
             return False
         self.visited.add(id(i))
         return True

@@ -130,7 +130,7 @@ class NumberTest:
             return text.strip().replace("counter", self.noun).replace("family (`of`)", "number")
         return None
 
-    def unasked_use(self, run: Callable[[], object]) -> str | None:
+    def traced_misuse(self, run: Callable[[], object]) -> str | None:
         """Return a message if `run` uses a Number in a way that the Number itself cannot notice.
 
         Examples are `type(n)` and a lookup in a dict. Finding them takes a slow, traced call of
@@ -157,12 +157,12 @@ class NumberTest:
             return self.refusal(self.ledger)
         sends = tuple([(to, self.hidden(message, (own.me, to))) for to, message in expected.sends])
         if self.completed(actual.own) == self.hidden(expected.own) and actual.sends == sends:
-            return self.unasked_use(run)
+            return self.traced_misuse(run)
         place = next(undeclared_places((actual.own, *(m for _, m in actual.sends))), None)
         if place is not None and isinstance(self, RankTest):
             return f"copies a sequence number to {place}; declare that as roamcheck.SequenceNumber"
         return str(
-            self.unasked_use(run)
+            self.traced_misuse(run)
             or f"makes up a {self.noun}, or copies one to a field that is not declared as one"
         )
 

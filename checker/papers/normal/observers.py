@@ -108,7 +108,7 @@ class ObserverTests:
         arguments = with_closed_gaps(test, call.arguments) if is_ranked else call.arguments
         run = partial(self.agrees, call, [changed(value, test.hidden) for value in arguments])
         if test.ledger.attempt(run) and not test.ledger.refused:
-            return test.unasked_use(run)
+            return test.traced_misuse(run)
         return test.refusal(test.ledger) or f"depends on the value of a {test.noun}"
 
     def test_names(self, call: Observation) -> str | None:

@@ -83,7 +83,9 @@ class Ledger:
         written, sends = function(seen, *given)
         sends = tuple([self.supervisor.declared(s.me, m, False, rules) for m in sends])
         if any(type(m) is Uns and m.filter in truth.wants for m in sends):
-            self.supervisor.warn_of_gap("a subscriber sends UNS for a filter that is still wanted")
+            self.supervisor.warn_of_dropped_route(
+                "a subscriber sends UNS for a filter that is still wanted"
+            )
         return ClientReaction(self.entered(seen, written, truth, subject), sends)
 
     def entered(

@@ -56,7 +56,7 @@ class Supervisor:
         self.protocol = protocol
         self.messages = {*KINDS, *protocol.handlers, *protocol.subscriber_handlers}
 
-    def warn_of_gap(self, cause: str) -> None:
+    def warn_of_dropped_route(self, cause: str) -> None:
         """Warn that the variant may drop a route. `cause` says how.
 
         The property `delivered` ignores events that had no route, so it could miss the resulting
@@ -191,7 +191,7 @@ class Supervisor:
                 )
         is_shorter = keeps_filters and len(i.routing) < len(before.routing)
         if is_shorter and subscriptions(before) - subscriptions(i):
-            self.warn_of_gap("a broker drops a subscription that may still be wanted")
+            self.warn_of_dropped_route("a broker drops a subscription that may still be wanted")
         return i if i.unreached is before.unreached else replace(i, unreached=before.unreached)
 
     def checked_state(self, before: Any, after: Any) -> Any:

@@ -81,7 +81,7 @@ def draw_scenarios(
     """Yield up to `count` distinct scenarios. Raises BoundsError or EngineSetupError."""
     draws = max(MIN_DRAWS, DRAWS_PER_SCENARIO * count)
     candidates: Iterable[Candidate]
-    has_pool = can_afford_pool(bounds, draws)
+    has_pool = can_draw_all_first(bounds, draws)
     if has_pool:
         candidates = pick_from_pool(
             bounds, draws=draws, count=count, seed=seed, hypothesis=hypothesis
@@ -105,7 +105,7 @@ def draw_scenarios(
         report.warn(f"warning: --generate found only {number:,} scenarios in these bounds")
 
 
-def can_afford_pool(bounds: EnumerationBounds, draws: int) -> bool:
+def can_draw_all_first(bounds: EnumerationBounds, draws: int) -> bool:
     """Return whether there is time to make all `draws` first, and pick among them afterwards.
 
     Releases up to 0.4.0 always drew that way. An old `--seed` should still give the same scenarios,

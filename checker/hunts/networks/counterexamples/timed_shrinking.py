@@ -71,13 +71,13 @@ class TimedShrinker(Shrinker):
             if verified := self.verified():
                 self.best = verified
                 self.quick_spans.clear()
-                self.close_sooner()
+                self.reach_cycle_sooner()
                 return
             self.best = self.original
             del self.quick_spans[0]
         self.reduce(None)
 
-    def close_sooner(self) -> None:
+    def reach_cycle_sooner(self) -> None:
         """Shorten the part of the run between its last move and its final cycle.
 
         Random delays keep states from repeating, so switch to fixed delays after the last move. The
@@ -114,7 +114,7 @@ class TimedShrinker(Shrinker):
     def reduce(self, spans: int | None) -> None:
         self.use(spans)
         if self.best.length > MOST_COST:  # shorten a long run first, to make candidates cheaper
-            self.close_sooner()
+            self.reach_cycle_sooner()
         self.budget = SMALL_BUDGET
         self.try_edit(around_moves)
         if len(self.best.graph) > FEW_NODES:
@@ -135,7 +135,7 @@ class TimedShrinker(Shrinker):
         self.edit_network()
         was_cut_short = self.budget <= 0
         length = self.best.length
-        self.close_sooner()
+        self.reach_cycle_sooner()
         self.shorten_pauses()
         self.budget = SMALL_BUDGET // 4
         self.apply([sooner])

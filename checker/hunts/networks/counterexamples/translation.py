@@ -171,7 +171,7 @@ class Follower:
         """Yield each execution, from its initial state on. Raises ReplayMismatch if none exists."""
         path: list[Way] = []
         starts: list[Way] = [((k,), state) for k, state in enumerate(self.model.initial_states)]
-        untried = [self.best_last(starts, 0)]
+        untried = [self.sorted_by_likeness(starts, 0)]
         visited: set[tuple[int, State]] = set()
         furthest = 0
         is_followed = False
@@ -187,7 +187,7 @@ class Follower:
             path[done:] = [(indices, state)]
             furthest = max(furthest, done)
             if done < len(self.steps):
-                untried.append(self.best_last([*self.successors(done, state)], done + 1))
+                untried.append(self.sorted_by_likeness([*self.successors(done, state)], done + 1))
             else:
                 is_followed = True
                 yield [*path]
@@ -234,7 +234,7 @@ class Follower:
                     if not must_raise and not isinstance(after, Disabled):
                         yield (*waits, index), after
 
-    def best_last(self, options: list[Way], done: int) -> list[Way]:
+    def sorted_by_likeness(self, options: list[Way], done: int) -> list[Way]:
         if len(options) < 2:
             return options
         look = self.looks[done]

@@ -41,7 +41,7 @@ from roamcheck.checker.hunts.networks.runs import (
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.model.compiler.budget import RENEW
-from roamcheck.model.compiler.faults.registry import idle_options
+from roamcheck.model.compiler.faults.registry import unused_setting_warnings
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.compiler.network_layout import NOTED_RETURN, is_history, unused_link_up
 from roamcheck.model.network import Network
@@ -216,7 +216,9 @@ def handler_claims(
         yield unused_link_up(classes[name]), False
     yield from ((unused_link_up(kind), True) for kind, event in events if event == "link_up")
     if layout.net.late_accepts:
-        for text in idle_options(replace(layout.net, atomic_handlers=True), NOTHING_LEARNED):
+        for text in unused_setting_warnings(
+            replace(layout.net, atomic_handlers=True), NOTHING_LEARNED
+        ):
             yield text, any(event == "opened" for _, event in events)
     for kind, text in code.idle_timer_tables.items():
         yield text, (kind.__name__, "timeout") in events

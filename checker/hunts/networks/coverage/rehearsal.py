@@ -20,7 +20,7 @@ from roamcheck.checker.core.networks.holding_warnings import property_mistakes
 from roamcheck.checker.core.networks.idle_properties import idle_properties
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import (
-    may_be_idle,
+    may_test_nothing,
     stale_reads,
     stamp_warnings,
 )
@@ -33,7 +33,7 @@ from roamcheck.checker.hunts.networks.scheduler.limits import Limits
 from roamcheck.checker.hunts.networks.scheduler.plans import UNIFORM
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.model.classes.lowering import ClassNodes
-from roamcheck.model.compiler.faults.registry import idle_options
+from roamcheck.model.compiler.faults.registry import unused_setting_warnings
 from roamcheck.model.compiler.predicates.properties import default_properties
 from roamcheck.model.network import kind_of
 from roamcheck.nodes.errors import ModelError, RebuildModel, UsageError
@@ -98,7 +98,7 @@ def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterato
         code = launcher.code_of(network)
         found = [*code.compiler.code_warnings, *property_mistakes(code.compiler, names)]
         learned = system.learned | READS_CLOCK if code.has_clock else system.learned
-        found += idle_options(replace(network, late_accepts=False), learned)
+        found += unused_setting_warnings(replace(network, late_accepts=False), learned)
         if idle := stateless_properties(code, names):
             # A property may be about nodes that only a larger network has.
             still_idle = stateless_properties(ModelCode(largest, largest.network), names)
@@ -150,6 +150,6 @@ def undrawn_library_sets(code: ModelCode) -> list[CodedWarning]:
 
 
 def stateless_properties(code: ModelCode, names: set[str]) -> list[CodedWarning]:
-    if not may_be_idle(code.compiler):
+    if not may_test_nothing(code.compiler):
         return []
     return [*idle_properties(names, {}, code.compiler, code.builder.lowering)]

@@ -187,7 +187,7 @@ class ModelCode:
                 stubs.called.clear()
         self.builder.guards.texts.clear()
 
-    def is_worn(self) -> bool:
+    def holds_too_many_classes(self) -> bool:
         """Return whether this object should be replaced, because it holds too many old classes.
 
         `ClassNodes` keeps every class, and a model may redefine its messages for each graph.
@@ -362,7 +362,7 @@ class Launcher:
             if len(self.known) >= MAX_KINDS_OF_CODE:
                 self.known.clear()
             self.known[key] = ModelCode(self.system, network, self.class_nodes)
-        elif self.known[key].is_worn():
+        elif self.known[key].holds_too_many_classes():
             self.known[key] = ModelCode(self.system, self.known[key].network, self.class_nodes)
         return self.known[key]
 

@@ -82,7 +82,7 @@ class TimedDriver(Driver):
         monitors = self.running.monitors
         timeline = self.timeline
         move_times = self.events.move_times
-        if timeline.has_stated_limit() and timeline.unseen_wait() and not monitors.needs_rest:
+        if timeline.has_stated_limit() and timeline.clock_wait_limit() and not monitors.needs_rest:
             has_waited = layout.now - move_times[-1] >= timeline.time_limit
             self.waits[Shortfall.END] = has_waited or not run.is_out_of_steps
         lasting = monitors.lasting
@@ -202,7 +202,7 @@ class TimedDriver(Driver):
         if not self.events.clock.longest and is_long(rng, len(self.names), moves):
             # Without timers, only the number of steps can measure a long exchange.
             self.wait(inf, any_scale(rng, self.pause_steps))
-        limit = self.timeline.unseen_wait()
+        limit = self.timeline.clock_wait_limit()
         if not limit or self.is_over() or rng.random() >= min(CLOCK_PAUSES, 3 / (moves + 1)):
             return
         pause = rng.choice((limit, rng.randint(0, limit), any_scale(rng, limit)))
@@ -237,7 +237,11 @@ class TimedDriver(Driver):
                 self.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())
             is_last = self.pauses >= moves
             is_chosen = is_last or not self.rng.randrange(1 + moves - self.pauses)
-            if is_chosen and self.timeline.unseen_wait() and Shortfall.EXPIRY not in self.waits:
+            if (
+                is_chosen
+                and self.timeline.clock_wait_limit()
+                and Shortfall.EXPIRY not in self.waits
+            ):
                 self.await_expiry()
         super().pause(moves, rest_share)
 

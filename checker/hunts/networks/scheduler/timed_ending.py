@@ -166,13 +166,13 @@ class TimedEnding:
         if not self.clock.longest or time < rounds * self.round_time():
             return False
         # Allow one more round after a deadline on a node's clock, so that a timer can notice it.
-        return time >= self.timeline.unseen_wait() + self.round_time()
+        return time >= self.timeline.clock_wait_limit() + self.round_time()
 
     def owes_time(self) -> bool:
         """Return whether the user has set a `time_limit` that has yet to pass."""
         if not self.timeline.has_stated_limit():
             return False
-        return self.layout.now - self.lapses.good_time < self.timeline.unseen_wait()
+        return self.layout.now - self.lapses.good_time < self.timeline.clock_wait_limit()
 
     def suspects(self, haste: int = 1) -> list[Failure]:
         """Return a suspected failure for each property that has been unmet for too long.
@@ -207,7 +207,7 @@ class TimedEnding:
             return rounds >= self.patience.spans * self.span_rounds
         if time < RECOVERY_FACTOR * self.lapses.calm_time:
             return False
-        if time < RECOVERY_FACTOR * self.timeline.unseen_wait():
+        if time < RECOVERY_FACTOR * self.timeline.clock_wait_limit():
             return False
         if steps >= SUSPECT_STEPS:  # an expiry must have had time to pass through every node
             return rounds >= SPAN_ROUNDS + self.size

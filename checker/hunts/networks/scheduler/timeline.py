@@ -64,7 +64,7 @@ class Timeline:
         self.judge()
         self.running.end(bound)
 
-    def unseen_wait(self) -> int:
+    def clock_wait_limit(self) -> int:
         """Return how long a node may await a deadline by reading its clock, without a timer."""
         return self.time_limit if self.layout.reads_clock() else 0
 

@@ -127,6 +127,7 @@ class SweepKeywords(
     client_links: Axis
     radio: Axis
     mutant: Axis
+    pause: float
 
 
 class CompareKeywords(GateKeywords, total=False):

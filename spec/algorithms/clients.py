@@ -51,7 +51,7 @@ def detach(s: Subscriber) -> Subscriber:
 def on_filters(s: Subscriber, m: Filters, rules: Rules) -> ClientReaction:
     """Correct the broker's list of filters: send SUB for missing ones, and UNS for obsolete ones.
 
-    With `rules.repeats_uns`, a subscriber that once had a filter repeats an old UNS if neither side
+    With `repeats_uns`, a subscriber that once had a filter repeats an old UNS if neither side
     has any now. Our repaired protocol needs this, since only a SUB or UNS creates a route to the
     subscriber. A broker may still queue an event for the former filter.
     """

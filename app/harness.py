@@ -126,10 +126,11 @@ class Harness(Generic[N]):
     def call(
         self, handler: str, *arguments: Any, connection: int = 0, choices: Iterable[Any] = ()
     ) -> list[Any]:
-        """Call any handler, as in `call("link_down", "b")`, and return its sends or LATER.
+        """Call any handler, as in `call("link_down", "b")`, and return the list of its sends.
 
-        The handler's exceptions propagate. It receives `connection` if it has a parameter of that
-        name.
+        If the handler defers the event, return the constant `LATER` instead. The handler's
+        exceptions propagate. `connection` is passed to the handler only if it has a parameter of
+        that name.
         """
         if handler not in EVENTS:
             raise UsageError(f"{handler!r} is not a handler; expected one of {', '.join(EVENTS)}")

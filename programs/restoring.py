@@ -77,8 +77,9 @@ class RerunState(LocalState):
 
     @override
     def restore(self, chooses_set_order: bool = False) -> Node:
-        """Return a live program in this state, suspending garbage collection while inputs
-        repeat.
+        """Return a live program in this state, by replaying recorded inputs if necessary.
+
+        Garbage collection is suspended meanwhile, since a finalizer could change the program.
         """
         with COPIES.uncollected():
             return super().restore(chooses_set_order)

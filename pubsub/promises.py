@@ -34,9 +34,10 @@ UNPROMISED = SimpleNamespace(**{name: marked_copy(name) for name in PROMISES})
 
 
 def optional_properties(promises: object) -> list[Any]:
-    """Return the properties named in `PROMISES`. Raises ModelError.
+    """Return the properties `no_loss`, `no_duplicate` and `in_order`.
 
-    Those in `promises` are checked by default, and the others only on request.
+    The argument names the properties to check by default. The rest are marked to be checked only on
+    request. Raises ModelError if the argument names anything else.
     """
     names = promises.split("+") if isinstance(promises, str) else promises
     if not isinstance(names, list | tuple | Set) or any(name not in PROMISES for name in names):

@@ -278,7 +278,8 @@ class HuntWorkers(Generic[R]):
         """Return the next batch, or {}. Shrinking goes first, since the hunt will need it first."""
         if self.to_shrink:
             return self.to_shrink.popleft()
-        # Wait for room for a whole batch, or else each fetched reply would start a tiny batch.
+        # `room` is how many more seeds may be handed out, and grows by one whenever the hunt takes
+        # a result. Wait until a whole batch fits, or else each result would start a tiny batch.
         if self.room < self.batch_size or self.waiting_bytes > BYTES_AHEAD:
             return {}
         seeds = [*islice(self.seeds, self.batch_size)]

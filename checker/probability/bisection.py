@@ -8,10 +8,13 @@ So we guess values near the middle of the bounds, and sweep. If no value falls, 
 bound, since more sweeps would raise it to the solution. If none rises, it is an upper bound. A few
 sweeps suffice if the SCC's states mix quickly.
 
-A sweep may move a value by only 1e-18, which a float near 0.5 would lose. But the SCC's values are
-nearly equal. So we subtract an often visited state's value from all values, which leaves the
-equations valid. The median would not do. Most states are reached only after several message losses,
-and their values differ by far more than a sweep moves them.
+A sweep may move a value by only 1e-18. A float near 0.5 would lose that change, but a float near 0
+keeps it. The SCC's values are nearly equal, so we bring them near 0 by subtracting one offset from
+all of them. The equations stay valid.
+
+The offset is the value of an often visited state. It cannot be simply the median value, because
+most states are reached only after several message losses. Their values differ by far more than a
+sweep moves them.
 """
 
 from __future__ import annotations

@@ -214,7 +214,10 @@ class FunctionGuards(Guards):
 
     def put_on_trial(self, watch: Watch, name: str) -> None:
         super().put_on_trial(watch, name)
-        if self.is_foreign(watch):  # undoing a part of a library's bookkeeping could break it
+        # The trial repeats calls with the objects in `trial.changed` reset to their original
+        # contents. Leave a library's objects out, since resetting only a part of its state could
+        # break it.
+        if self.is_foreign(watch):
             self.trial.changed.remove(watch)
 
     def is_foreign(self, watch: Watch) -> bool:

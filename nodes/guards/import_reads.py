@@ -77,7 +77,7 @@ class Reader(ImportFlow):
         self.read: dict[Source, None] = {}
         self.fields: dict[object, list[Value]] = {}  # the owners, by the name of an attribute
         self.named: set[Value] = set()
-        self.own_class: Any = None  # of the method that is being read, if known
+        self.own_class: Any = None  # the class whose method is being analyzed, if known
         self.self_value: Value | None = None
         for module in flow.modules.values():
             assert module.scope is not None

@@ -288,7 +288,9 @@ def bounded(tree: ast.AST) -> Iterator[tuple[ast.expr, ast.expr]]:
             methods = (call.func for call in calls if is_call(call, *REMOVALS))
             yield from ((bound, each.value) for each in methods if isinstance(each, ast.Attribute))
         case ast.BinOp(ast.List([_]), ast.Mult(), capacity):
-            yield capacity, ast.List([])  # the list is always full, so its length shows nothing
+            # `[x] * capacity` has its full length from the start, so that length cannot show how
+            # near the limit is. Yield an empty subject, which leaves nothing to measure.
+            yield capacity, ast.List([])
         case ast.Call(_, [_, capacity]) if is_call(tree, "deque"):
             yield capacity, tree
         case ast.Call(keywords=keywords):

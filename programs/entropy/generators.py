@@ -81,7 +81,8 @@ def source_of(generator: Any, method: str) -> Any:
     The real generator is `generator` itself, or the program's private one after `random.seed(1)`. A
     `SystemRandom` is left alone if the user has stubbed its source of bytes.
     """
-    name = "random.Random"  # the name under which `harmless` would list this call
+    # A user who lists this name in the network's `harmless` option gets real random values.
+    name = "random.Random"
     if generator is GLOBAL_RANDOM:
         name = f"random.{method}"
     elif isinstance(generator, SystemRandom):

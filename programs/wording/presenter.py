@@ -577,9 +577,10 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
 
 
 def pending_requests(queue: Any, show: Callable[[Any], str]) -> Iterator[str]:
-    """Yield a line for each pending request in a node's `queue`.
+    """Yield a line of text, such as "for b: close", for each pending request in a node's `queue`.
 
-    `show` formats a segment. A request that is neither `Post` nor `Close` is a plain node's dial.
+    A request asks the network to deliver a packet without a connection (`Post`), to close a
+    connection (`Close`), or else to connect. `show` formats the packet.
     """
     for dial in (dial for request in queue for dial in sends_of(request)):
         if isinstance(dial, Post):

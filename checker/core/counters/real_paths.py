@@ -3,8 +3,10 @@
 The search runs on a *twin* of the model, whose counters (such as sequence numbers) are symbolic.
 The twin has finitely many states, but may allow impossible paths.
 
-A step's index may differ between the two models, because outcomes and unordered messages are sorted
-by value. So we try the same index first, and then the other steps of the same action.
+A path is a list of indices into `model.steps`. One *action*, such as "deliver from a to b", has a
+step for each message that it can pick and each result that the handler can give. Messages and
+results are sorted by value, so their order may differ between the two models. We therefore try the
+twin's index first, and then the other steps of the same action.
 """
 
 from __future__ import annotations

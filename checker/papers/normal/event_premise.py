@@ -1,8 +1,12 @@
 """Test that a handler depends neither on finished events nor on the name of an event.
 
-An event is *finished* once it remains only in nodes' records, such as `received`. The search then
-erases it and reuses its name, so that the states stay finite. The test gives the handler *opaque*
-events: stand-ins that refuse any use which could tell two names apart.
+An *event* is a published message. It is *finished* once it remains only in the nodes' *records* of
+past events, such as the field `received`. The search then erases the event and reuses its name, so
+that the states stay finite. That is sound only if no handler can tell the difference.
+
+The test repeats a handler call with *opaque* events: stand-ins that refuse any use which could tell
+two names apart. It also adds one opaque event to each record, in place of the erased events. The
+handler must react as before.
 """
 
 from __future__ import annotations

@@ -258,7 +258,11 @@ def bounds(summary: HuntSummary) -> list[str]:
 
 
 def completed_bounds(stored: Iterable[str], asked: Row, entry: Row, hunt: Row | None) -> list[str]:
-    """Return the `stored` lines on a hunt's bounds, with its assumptions and actual sizes."""
+    """Return an updated copy of `stored`, the lines of text that state the bounds of a hunt.
+
+    A line of assumptions is added if it is missing. The requested network sizes are replaced by the
+    sizes that ran if the model refused some graphs.
+    """
     lines = [*stored]
     # If the model refused some graphs, show the sizes that ran, and not the requested sizes.
     if hunt is not None and refused_note() in hunt["notes"]:

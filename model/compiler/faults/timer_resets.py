@@ -1,9 +1,9 @@
-"""Let a timer that is reset again and again never fire, in a model without time (no `latency`).
+"""Model that a timer need not fire if its node keeps resetting it.
 
-Fairness forces a timer that stays enabled to fire eventually, which is wrong if `ResetTimer` keeps
-postponing it. So each reset flips a *fairness bit*, and fairness treats the timer with its bit set
-as a different timer. Neither of the two then stays enabled. Only checks of liveness and of
-probabilities need these bits.
+A model without time (no `latency`) relies on fairness: a timer that stays enabled must fire
+eventually. That is wrong if `ResetTimer` keeps postponing the timer. So each reset flips the
+timer's *fairness bit*, and the timer counts as staying enabled only while that bit is unchanged.
+Only checks of liveness and of probabilities need these bits.
 """
 
 from __future__ import annotations

@@ -330,8 +330,9 @@ class Socket(Options):
     def prepare_dial(self, address: Address) -> Callable[[], Socket]:
         """Return a function that connects a new socket to `address`, in place of this socket.
 
-        An executor job cannot wait for the peer's answer. So the job is aborted, which closes its
-        own sockets, and runs again later. The new socket stays open in between.
+        This is used when an executor job makes a blocking `connect` to another node. The job cannot
+        wait for the answer, so it is aborted and runs again later. Aborting closes the job's own
+        sockets, but the new socket stays open to receive the answer.
         """
         port = self.port
 

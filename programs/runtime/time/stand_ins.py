@@ -232,7 +232,11 @@ class ClockReading(metaclass=StandIn):
 
     @override
     def __getattribute__(self, name: str) -> Any:
-        """Give outside code only a number's attributes, so `getattr(t, "value", t)` finds none."""
+        """Look up `name` on the plain number, unless the caller is the checker or `copy`.
+
+        This hides the stand-in's own attributes, so that a program's `getattr(t, "value", t)`
+        returns `t`, as it does for a float.
+        """
         frame = sys._getframe(1)
         is_own = frame.f_globals is GLOBALS or name == "__class__"
         if is_own or module_of(frame).startswith((*CHECKER, "copy.")):

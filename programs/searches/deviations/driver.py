@@ -1,12 +1,12 @@
 """Run the search that tries all executions with a few delays or faults, and collect its findings.
 
-A delay or fault is called a *deviation*, and *level* K is all executions with K deviations. A
-*plan* lists the deviations of one execution. The search can run in several *turns*, so that a
-command can alternate it with another search. The model is *rebuilt* whenever a step shows that it
-lacks something, such as a finer clock.
+A delay or fault is called a *deviation*. The search goes *level* by level: first no deviation, then
+one, and so on. For each execution it follows a *plan*, which lists the deviations to make. It can
+pause and resume, so that a command can let it take *turns* with another search.
 
-This search needs a model in which all clocks advance together. So it has its own model builder, and
-shares only results with other searches. Each trace carries the system on which it replays.
+The two searches share results, but not a model, since only this one needs all nodes' clocks to
+advance together. Each trace therefore records which version of the model it replays on. The model
+is *rebuilt* whenever a step shows that it lacks something, such as a finer clock.
 """
 
 from __future__ import annotations

@@ -258,9 +258,11 @@ class Transcript:
 
 
 def discarding_connections(step: TraceStep) -> Iterator[int | None]:
-    """Yield the connection's name for each send that a step discards, or None if it has none.
+    """For each send that a step discards, yield the number that names its connection.
 
-    The connection is read from the "directed" event that follows the send.
+    A send is discarded if its connection has failed and the sender has not noticed yet. If the
+    sender chose a connection, the step records that choice right after the send, as a "directed"
+    event. For a send without that event, yield None.
     """
     events = [each for each in step.events if each[1] in (DISCARDED, "directed")]
     for (node, event, _), following in zip(events, [*events[1:], None], strict=False):

@@ -122,7 +122,9 @@ def reads_number(hunt: NetworkHunt, params: Mapping[str, object], name: str) -> 
         with model_errors(factory.file or factory.function), output_hidden():
             arguments = arguments_of(factory.name, factory.function, params)
             values = {key: each.value for key, each in arguments.items()}
-            _network = factory.function(**values | {name: stand_in})  # kept for `kept()`
+            # Keep the network alive, so that the weak reference `kept` shows whether the network
+            # holds on to the stand-in.
+            _network = factory.function(**values | {name: stand_in})
     except RoamcheckError:
         return True
     del stand_in

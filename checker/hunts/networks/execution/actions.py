@@ -1,7 +1,9 @@
 """Look up the code that executes each step of a random run, such as a delivery or a crash.
 
-A step is named by a `Key`, such as `("deliver", ("a", "b"), "")`. Its *actions* are the compiler's
-implementations of that step, and are built on first use.
+A step is named by a `Key`, such as `("deliver", ("a", "b"), "")`. An *action* is a function that
+executes the step. It is built on first use, by the code that turns a user's network into a model
+(`model/compiler/`). A key can have several actions, for example if the network lists the same move
+twice.
 """
 
 from __future__ import annotations

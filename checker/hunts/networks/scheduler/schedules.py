@@ -29,9 +29,10 @@ VARYING_SHARE = 0.25  # the fraction of runs whose delays stay random to the end
 
 
 class Punctual:
-    """A schedule without randomness, so that a state can repeat: every event is punctual.
+    """A schedule without randomness, in which every event takes the longest allowed time.
 
-    Ties go to the event that started first. Work without a time limit (tag 0) is done at once.
+    Fixed times let an endless run return to an earlier state, so that its cycle can be detected.
+    Ties go to the event that started first. Work that has no time limit is done at once.
     """
 
     regular_from: float = 0  # from this time on, every event is punctual

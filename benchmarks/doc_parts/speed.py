@@ -8,11 +8,10 @@ from speed_cases import CASES, Case, Sampling
 from .tables import Record, load_results, table
 
 MISSING = "–"
-HEADLINES = {  # by case: the model, and how it is written
-    "raft": ("Raft", "frozen dataclasses"),
-    "mutex": ("Lamport's mutex", "frozen dataclasses"),
-    "class-window": ("Selective repeat", "classes"),
-    "program-locks": ("A lock service", "asyncio programs"),
+HEADLINES = {  # the README's name for each case
+    "scenario-unreduced": "MFT-PubSub",
+    "raft": "Raft",
+    "mutex": "Lamport's mutex",
 }
 TOOL_NAMES = {
     "roamcheck": "roamcheck",
@@ -162,20 +161,12 @@ def case_table() -> str:
 def headlines() -> str:
     """Return the README's table, and its conditions."""
     stored = published_rows()
+    timed = [("roamcheck", "cpu"), ("spin", "compile"), ("spin", "cpu")]
     rows = []
-    for name, (model, style) in HEADLINES.items():
-        row = stored[name]
-        runs = [row["runs"].get(tool) for tool in ("roamcheck", "spin", "naive")]
-        seconds = [f"{median(map(cost, each)):.1f} s" if each else "not run" for each in runs]
-        rows.append(
-            [
-                model,
-                style,
-                f"{median_of(row, 'roamcheck', 'states'):,.0f}",
-                *seconds,
-            ]
-        )
-    header = ["Model", "Written as", "States", "roamcheck", "Spin", "Naive Python"]
+    for name, model in HEADLINES.items():
+        states = median_of(stored[name], "roamcheck", "states")
+        seconds = [f"{median_of(stored[name], *column):.1f}" for column in timed]
+        rows.append([model, f"{states:,.0f}", *seconds])
+    header = ["Model", "States", "roamcheck", "Spin's compilation", "Spin's search"]
     processors = ", ".join(sorted({stored[name]["processor"] for name in HEADLINES}))
-    note = f"CPU time of whole commands on {processors}, with Spin's compilation."
-    return f"{table(header, rows, 2)}\n\n{note}"
+    return f"{table(header, rows, 1)}\n\nTimes are CPU seconds on an {processors}."

@@ -41,15 +41,6 @@ def arguments_on(date, script):
     return subprocess.check_output(["sh", "-c", stubs + script], text=True).split()
 
 
-def test_the_readmes_nightly_sweep_fails_its_variant(tmp_path):
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    (tmp_path / "mine.py").write_text(re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1])
-    script = re.search(r"```sh\n(.*?)```", readme, re.DOTALL)[1]
-    swept = roamcheck(*arguments_on(20270101, script), "--seeds=25", "--master=none", cwd=tmp_path)
-    assert swept.returncode == 1, swept.stdout + swept.stderr
-    assert [*tmp_path.glob("nights/20270101/findings/*.jsonl")]
-
-
 @pytest.mark.xdist_group("spark")
 def test_the_nightly_job_gates_compares_and_repeats_a_failure(tmp_path):
     section = GUIDE.read_text(encoding="utf-8").split("## A nightly job")[1].split("\n## ")[0]

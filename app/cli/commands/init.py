@@ -15,34 +15,55 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
 
 STARTER_MODEL = '''\
-"""A client retries a request over a lossy link until the server acknowledges it.
+"""A phone sends a request to a server while it roams from the west mast to the east mast.
 
-Run `roamcheck check --strict` on this file. Add `--set deduplicate=false` to get a counterexample.
+Run `roamcheck check --strict` on this file. To see a race, change the line marked RACE.
 """
 
-from roamcheck import Network, Node
+from roamcheck import Network, Node, Walk
 
 
 # A node keeps its state in ordinary attributes. Each handler call is one atomic step.
-class Client(Node):
+class Sender(Node):
+    def send_request(self, neighbour):
+        self.send(neighbour, "request")
+        # A timer named after a neighbour fires only while no message is in flight between
+        # the two, which keeps the state space finite.
+        self.set_timer(neighbour)
+
+    def timeout(self, neighbour):
+        self.send_request(neighbour)
+
+
+class Phone(Sender):
     def __init__(self):
         self.done = False
 
     def start(self):
-        self.send_request()
+        self.send_request("west")
 
-    def timeout(self, name):
-        self.send_request()
+    def opened(self, mast, instead_of):  # runs when the phone joins a new mast
+        self.cancel_timer(instead_of)
+        if not self.done:  # the move may have lost the request, or only its ack
+            self.send_request(mast)
 
-    def send_request(self):
-        self.send("server", "request")
-        # A timer named after a neighbour fires only while no message is in flight between
-        # the two, which keeps the state space finite.
-        self.set_timer("server")
+    def receive(self, mast, message):
+        self.done = True
+        self.cancel_timer(mast)
+
+
+class Mast(Sender):
+    def __init__(self):
+        self.relayed = False
 
     def receive(self, sender, message):
-        self.done = True
-        self.cancel_timer("server")
+        if message == "ack":
+            self.cancel_timer("server")
+            return
+        self.send("phone", "ack")
+        if not self.relayed:
+            self.relayed = True
+            self.send_request("server")
 
 
 class Server(Node):
@@ -50,10 +71,10 @@ class Server(Node):
         self.deduplicate = deduplicate
         self.executed = []
 
-    def receive(self, sender, message):
+    def receive(self, mast, message):
         if not (self.deduplicate and message in self.executed):
             self.executed.append(message)
-        self.send(sender, "ack")
+        self.send(mast, "ack")
 
 
 # A property's parameters name the nodes that it reads.
@@ -62,19 +83,21 @@ def at_most_once(server):
     return len(server.executed) <= 1
 
 
-def completes(client):
-    """the client gets an acknowledgement"""
-    return client.done
+def completes(phone, server):
+    """the request is acknowledged and executed"""
+    return phone.done and "request" in server.executed
 
 
 # `--set NAME=VALUE` sets this function's parameters.
-def protocol(deduplicate=True):
+def protocol(deduplicate=True):  # RACE: change True to False
+    # If the phone moves before the west mast's ack arrives, both masts relay the request.
+    # Only deduplication then keeps the server from executing it twice.
     return Network(
-        nodes={"client": Client(), "server": Server(deduplicate)},
-        links=[("client", "server")],
-        moves=[],  # environment events, such as roamcheck.Inject, LinkDown or Crash
-        losses=1,  # how many messages may be lost
-        early_timeouts=1,  # how often a timer may fire although a message is in flight
+        nodes={"phone": Phone(), "west": Mast(), "east": Mast(), "server": Server(deduplicate)},
+        links=[("phone", "west"), ("west", "server"), ("east", "server")],
+        moves=[Walk("phone", leaves="west", joins="east")],  # happens once, at any time
+        losses={"phone": 1},  # the phone's radio may lose one message
+        early_timeouts=0,  # how often a timer may fire although a message is in flight
         always=[at_most_once],  # invariants (safety)
         eventually_always=[completes],  # eventually always true (liveness)
     )
@@ -98,7 +121,7 @@ def protocol(deduplicate=True):
     " mftr_alg2 of the repair.",
 )
 def init(file: str | None, example: str | None, algorithm: str | None) -> None:
-    """Write a commented starter model to FILE (default: protocol.py).
+    """Write a commented model of a roaming phone to FILE (default: protocol.py).
 
     An existing file is never overwritten.
     """
@@ -120,7 +143,7 @@ def init(file: str | None, example: str | None, algorithm: str | None) -> None:
         return
     write_new_file(file, STARTER_MODEL)
     command = f"roamcheck check {shell_command(file)} --strict"
-    report.say(f"wrote {file}; check it, then introduce a bug and read the counterexample:")
+    report.say(f"wrote {file}; check it, then switch off its safeguard to see a race:")
     report.say(f"  {command}\n  {command} --set deduplicate=false")
 
 

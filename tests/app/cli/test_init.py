@@ -22,6 +22,15 @@ def test_commands_suggested_by_init_pass_then_find_a_replayable_bug(args, tmp_pa
     assert "protocol.at_most_once.jsonl is from an earlier check" in run(f"{commands[0]} -v").stdout
 
 
+def test_marked_line_of_the_starter_causes_a_race_with_a_move(tmp_path):
+    roamcheck("init", cwd=tmp_path)
+    file = tmp_path / "protocol.py"
+    file.write_text(file.read_text().replace("True):  # RACE", "False):  # RACE"))
+    result = roamcheck("check", file.name, cwd=tmp_path)
+    assert (result.returncode, result.stderr) == (1, "")
+    assert "phone leaves west and joins east" in result.stdout
+
+
 @pytest.mark.parametrize(
     ("file", "message"),
     [
@@ -67,7 +76,7 @@ def test_help_leads_to_a_counterexample_in_an_asyncio_service(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "args", ["--example home_agent", "--variant alg6", "--example frozen/raft"]
+    "args", ["--example home_agent", "--example request", "--variant alg6", "--example frozen/raft"]
 )
 def test_suggested_check_is_strict_and_passes(args, tmp_path):
     command = roamcheck("init", *args.split(), cwd=tmp_path).stdout.splitlines()[1].split()

@@ -40,7 +40,7 @@ nav:
   - Start:
       - Installation: docs/install.md
       - Choosing a model and a search: docs/guides/choosing.md
-      - Design a protocol: docs/guides/variants.md
+      - Change a published protocol: docs/guides/variants.md
       - Write a publish/subscribe protocol: docs/guides/pubsub.md
       - "Tutorial: a protocol": docs/tutorial.md
       - Check a routing protocol: docs/guides/routing.md

@@ -124,7 +124,7 @@ ADVICE = [
     (f"hunt m.py:peers {HUNT} --nodes 2 --set most=0", 1, "replay", 0),
     (f"hunt m.py:larger_peers {HUNT} --nodes 3-4", 0, "--examples 20", 0),
     ("hunt m.py:peers --nodes 2 --set most=0 --loss 1%", 2, "hunt", 1),
-    ("hunt m.py:retries --loss 1%", 2, "search", 3),
+    ("hunt m.py:retries --loss 1%", 2, "hunt", 0),
     ("probability m.py:retries --loss 50%", 1, "--losses 5", 1),
     ("probability m.py:retries --loss 100% --world both", 1, "--losses 5", 1),
     ("probability m.py:retries --loss sender=0.1 --at-most 1e-9", 1, "--losses 5", 1),

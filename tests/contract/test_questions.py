@@ -80,7 +80,7 @@ checks.Check.examine = lambda self, *rest: seen.append(self.patience) or examine
 
 import pytest, roamcheck
 from click.testing import CliRunner
-from roamcheck.app.cli import commands
+from roamcheck.app.cli.group import commands
 
 def run(*words):
     return CliRunner().invoke(commands, ["check", *words])

@@ -216,7 +216,7 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
 
 
 def next_hops(members: Sequence[Member]) -> Violation:
-    """Return a snapshot of all next hops, used to check that they eventually stop changing.
+    """Return all next hops, packed as a Violation, to check that they eventually stop changing.
 
     The `Violation` is only a container here. Nothing has failed.
     """

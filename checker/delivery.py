@@ -176,7 +176,8 @@ class Script(ABC):
         script, since earlier steps may have left a backlog. After a wait has timed out, the backlog
         is ignored, to avoid quadratic run time.
         """
-        brokers, subscribers = len(self.first_parents), len(self.first_brokers)
+        brokers = len(self.first_parents)
+        subscribers = len(self.first_brokers)  # it maps each subscriber to its first broker
         backlog = 0 if self.is_restless else max(position, 0)
         steps = 250 + 8 * brokers * subscribers + (2 + 16 * backlog) * (brokers + subscribers)
         return steps * self.tries() * (4 if has_timers else 1)

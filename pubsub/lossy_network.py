@@ -53,7 +53,8 @@ class Tally(Node):
 
     def receive(self, sender: None, message: Any) -> None:
         if message[0] in ("moved", "published"):  # each move sends exactly one of these two
-            self.earlier, self.recent = self.recent, []
+            self.earlier = self.recent
+            self.recent = []
 
     def noted(self, word: tuple[str, Any]) -> None:
         self.recent.append(word)

@@ -160,7 +160,8 @@ def false_parts(trace: Trace, may_be_whole: bool = False) -> list[Because]:
         return []
     from .reasons import find_reasons
 
-    states, loop = trace.unfolded.vectors, trace.unfolded.loop_start
+    states = trace.unfolded.vectors
+    loop = trace.unfolded.loop_start
     # `suppress` must enclose `imports()`, which raises its errors about user code only on exit.
     with suppress(ModelError), trace.system.imports():
         return find_reasons(trace.model, trace.prop, trace.violation, states, loop, may_be_whole)

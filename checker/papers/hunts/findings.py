@@ -254,7 +254,8 @@ def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:
 
     A long burst repeats one move up to about a thousand times. Each try reruns the same seed.
     """
-    failure, burst = run.failure, run.long_burst
+    failure = run.failure
+    burst = run.long_burst
     assert failure is not None
     assert burst is not None
     outcome = run_outcome(hunter, run, failure)

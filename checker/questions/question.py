@@ -34,7 +34,7 @@ class Option(NamedTuple):
     form: str | tuple[object, ...]  # the choices, or a placeholder like "N" that implies a type
     help: str
     shown: str = ""  # the default in words, if its value alone would be unclear
-    least: int = 1
+    least: int = 1  # for seconds, this only decides whether 0 is allowed
     most: int | None = None
     flag: str = ""  # the command-line flag, if it differs from the field's name
     doors: tuple[str, ...] = DOORS

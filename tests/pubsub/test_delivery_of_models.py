@@ -155,6 +155,12 @@ def test_a_handler_may_not_change_a_global():
     assert "SEEN" in row["error"]
 
 
+@pytest.mark.parametrize(("option", "code"), [("--pause=0", 0), ("--seconds=0", 2)])
+def test_the_pause_may_be_zero_but_the_time_limit_may_not(option, code, tmp_path):
+    options = "--brokers=2", "--loss=0", "--seeds=1", "--master=none", option
+    assert roamcheck("sweep", f"{MODELS}:flood", *options, "--out", tmp_path).returncode == code
+
+
 @pytest.mark.slow
 def test_an_edited_model_is_not_resumed(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

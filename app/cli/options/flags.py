@@ -63,7 +63,8 @@ def flag_settings(about: Option) -> dict[str, Any]:
     if isinstance(about.form, tuple):
         return {"type": click.Choice(about.form), "multiple": about.is_repeatable}
     number = click.IntRange(about.least, about.most)
-    types = {"N": number, "K": number, "S": click.FloatRange(0, min_open=True), "SIZE": ByteSize()}
+    seconds = click.FloatRange(0, min_open=about.least > 0)
+    types = {"N": number, "K": number, "S": seconds, "SIZE": ByteSize()}
     return {"type": types.get(about.form), "metavar": about.form, "multiple": about.is_repeatable}
 
 

@@ -90,13 +90,13 @@ class BurstSettings:
         bounds = dict.fromkeys(self.budgets, budget_for(bursts.largest_limit(self.limits)))
         return bounds | {name: crowd_limits(self.limits)[-1] + CROWD_MARGIN for name in self.crowds}
 
-    def fact(self) -> str:
+    def fact(self, nodes: range) -> str:
         sizes = ", ".join(f"{size:,} {name}" for name, size in self.widest().items())
         longest = plural(bursts.longest_burst(bursts.largest_limit(self.limits)), "move")
         bounds = f"up to {sizes or f'{longest} in a row, if allowed'}"
         if self.repeats:
             bounds += f"; a few may repeat a move {long_bursts.LENGTH:,} times"
-        return bursts.burst_fact(self.period, bounds)
+        return bursts.burst_fact(self.period, nodes, bounds)
 
     def to_json(self) -> dict[str, Any]:
         limits = bursts.tried_values(self.limits)

@@ -71,6 +71,12 @@ def test_pass_is_strict_and_suggests_no_graphs():
     assert "--nodes" not in done.stdout
 
 
+def test_bursts_are_not_said_to_use_a_smaller_network():
+    done = command("hunt", "relays.py", "--set=at_most=1000", "--examples=1", "-v")
+    [row] = [line for line in done.stdout.splitlines() if line.startswith("  bursts")]
+    assert "has up to" in row
+
+
 @pytest.mark.parametrize("option", [{"nodes": 4}, {"nodes": "2-32"}, {"graph": {"a": ["b"]}}])
 def test_sizes_and_topologies_are_refused(option):
     with pytest.raises(UsageError, match=f"leave --{next(iter(option))} out"):

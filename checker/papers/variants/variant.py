@@ -14,7 +14,8 @@ from importlib.util import find_spec
 from inspect import isasyncgenfunction, iscoroutinefunction, signature
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from weakref import WeakValueDictionary
 
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
 from roamcheck.checker.core.system import json_digest
@@ -37,6 +38,13 @@ LABEL = re.compile(r"[\w.-]+")
 _is_shipping = ContextVar("is_shipping", default=False)
 
 
+class Shipment(NamedTuple):
+    """A pickled variant, and the variant that stands for that pickle in this process."""
+
+    pickled: PickledObject
+    local: Variant
+
+
 @dataclass(frozen=True, eq=False, repr=False)
 class Variant(Fingerprinted):
     """A bundled protocol with functions replaced or added. Create one with `variant`.
@@ -56,7 +64,7 @@ class Variant(Fingerprinted):
     shipped_code: str | None = None  # `code()`, as the sending process computed it
     shipped_set_order: SetOrder | None = None  # `set_order()`, from the sending process
     # The latest pickle of this variant, by `digest()`.
-    pickles: dict[str, PickledObject] = field(default_factory=dict, init=False)
+    pickles: dict[str, Shipment] = field(default_factory=dict, init=False)
 
     def __post_init__(self) -> None:
         self.extension.register()
@@ -95,8 +103,12 @@ class Variant(Fingerprinted):
         return f"{self.base} with {' and '.join(parts) or 'handlers of its own'}"
 
     def code(self) -> str:
+        """Return `present_code()`; for a shipped variant, as the sending process computed it."""
+        return self.shipped_code or self.present_code()
+
+    def present_code(self) -> str:
         """Return a hash of the replacements, and of the values that they use at present."""
-        return self.shipped_code or fingerprint(self._hashed_parts())
+        return fingerprint(self._hashed_parts())
 
     def _hashed_parts(self) -> list[Any]:
         added = [self.extension, self.extension.annotations()] if self.is_open else []
@@ -146,32 +158,50 @@ class Variant(Fingerprinted):
         from roamcheck.checker.cluster.pickling import pickle_object
 
         if digest not in self.pickles:
-            fields = {key: value for key, value in vars(self).items() if key != "pickles"}
-            fields |= {"project": None, "shipped_code": self.code()}
-            fields["shipped_set_order"] = self.set_order()
+            local = with_fields(self, shipped_code=self.code(), shipped_set_order=self.set_order())
+            fields = {key: value for key, value in vars(local).items() if key != "pickles"}
             self.pickles.clear()
             token = _is_shipping.set(True)
             try:
                 with self.imports():
-                    self.pickles[digest] = pickle_object(fields)
+                    pickled = pickle_object(fields | {"project": None})
             finally:
                 _is_shipping.reset(token)
-        return restore_variant, (digest, self.pickles[digest])
+            self.pickles[digest] = local.pickles[digest] = Shipment(pickled, local)
+        pickled, local = self.pickles[digest]
+        _sent[digest + pickled.digest] = local
+        return restore_variant, (digest, pickled)
 
 
-_restored: dict[str, Variant] = {}  # a cache, since every job of a sweep brings its variant
+# The variants that this process has pickled. Each lives as long as the variant it was made from.
+_sent: WeakValueDictionary[str, Variant] = WeakValueDictionary()
+# A cache, since every job of a sweep brings its variant. Each has its hash from when it arrived.
+_restored: dict[str, tuple[Variant, str]] = {}
 MAX_RESTORED = 16
 
 
 def restore_variant(digest: str, pickled: PickledObject) -> Variant:
+    """Return the variant of a pickle. The process that made the pickle reuses its own objects.
+
+    A sweep unpickles its jobs on the driver too. There, cloudpickle would overwrite the methods of
+    the user's classes with copies that have their own globals. That would change the variant's
+    digest, and hide later changes of those globals from the methods.
+    """
     key = digest + pickled.digest
-    if key not in _restored:
-        if len(_restored) >= MAX_RESTORED:
-            del _restored[next(iter(_restored))]
-        fields, project = pickled.restore()
-        _restored[key] = Variant(**fields | {"project": project})
-        _restored[key].pickles[digest] = pickled
-    return _restored[key]
+    local = _sent.get(key)
+    if local is not None and local.present_code() == local.shipped_code:
+        return local
+    # On an executor, a later pickle of the same classes overwrites their methods in the same way.
+    cached, code = _restored.get(key, (None, ""))
+    if cached is not None and cached.present_code() == code:
+        return cached
+    if len(_restored) >= MAX_RESTORED:
+        del _restored[next(iter(_restored))]
+    fields, project = pickled.restore()
+    restored = Variant(**fields | {"project": project})
+    restored.pickles[digest] = Shipment(pickled, restored)
+    _restored[key] = restored, restored.present_code()
+    return restored
 
 
 @lru_cache(MAX_RESTORED)

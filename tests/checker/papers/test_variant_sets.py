@@ -17,6 +17,7 @@ from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.spec.algorithms import alg6_bmig
 from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as command
+from support.shipped import unpickled_elsewhere
 
 ONE_ORDER = "only one of its orders is checked"
 LETTERS = [*ascii_lowercase]
@@ -142,7 +143,7 @@ def test_an_executor_needs_no_source():
     sent = pickle.dumps(loaded(EXPRESSION.format("list(set(s))")))
     Path("mine.py").unlink()
     linecache.clearcache()
-    result, [warning] = answer(pickle.loads(sent))
+    result, [warning] = answer(unpickled_elsewhere(sent))
     assert result == LETTERS
     assert ONE_ORDER in warning
 

@@ -21,6 +21,7 @@ from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS, behaviour
 from roamcheck.spec.repaired import custody
 from roamcheck.spec.rules import Reaction
 from support.commands import roamcheck as run
+from support.shipped import unpickled_elsewhere
 
 FAR = "broker-migration-far"
 MINE = """\
@@ -225,9 +226,54 @@ def test_pickled_variant_needs_none_of_its_files(mine):
     content = pickle.dumps(loaded)
     for file in Path().glob("*.py"):
         file.unlink()
-    restored = pickle.loads(content)
+    restored = unpickled_elsewhere(content)
     assert restored.digest() == loaded.digest()
     assert outcome(restored) == (True, 18)
+
+
+SHARED_GLOBAL = """
+from dataclasses import dataclass
+from roamcheck import variant
+from roamcheck.spec.state import Broker
+
+LIMITS = [5]
+
+@dataclass(frozen=True)
+class Limited(Broker):
+    def has_room(self):
+        return LIMITS[0] > 0
+
+def has_room(i: Limited):
+    return bool(LIMITS) and i.has_room()
+
+protocol = variant("mft-pubsub", broker=Limited, always=[has_room])
+"""
+
+
+def test_unpickling_leaves_the_methods_of_a_variant_with_their_globals(tmp_path):
+    file = tmp_path / "limited.py"
+    file.write_text(SHARED_GLOBAL)
+    loaded = load_variant(str(file))
+    digest = loaded.digest()
+    limits = loaded.definition.broker.has_room.__globals__["LIMITS"]
+    pickle.loads(pickle.dumps(loaded))  # as a sweep does with its list of jobs
+    assert loaded.digest() == digest
+    limits[0] = 0
+    roamcheck.check(FAR, protocol=loaded).assert_violated("has_room")
+
+
+def test_an_executor_runs_each_sweep_with_the_globals_of_that_sweep(tmp_path):
+    file = tmp_path / "limited.py"
+    file.write_text(SHARED_GLOBAL)
+    loaded = load_variant(str(file))
+    roomy = pickle.dumps(loaded)
+    loaded.definition.broker.has_room.__globals__["LIMITS"][0] = 0
+    full = pickle.dumps(loaded)
+    passes = [
+        roamcheck.check(FAR, protocol=unpickled_elsewhere(content), properties=["has_room"]).ok
+        for content in (full, roomy, full)
+    ]
+    assert passes == [False, True, False]
 
 
 def test_proof_is_about_the_variant(mine):
@@ -253,5 +299,5 @@ def test_a_variant_whose_code_names_it_is_hashed_and_shipped(tmp_path):
         "from roamcheck import variant\n"
         "me = variant('mft-pubsub', on_link_down=lambda i, z, rules: i.me and me and i)\n"
     )
-    shipped = pickle.loads(pickle.dumps(load_variant(str(file))))
+    shipped = unpickled_elsewhere(pickle.dumps(load_variant(str(file))))
     assert shipped.digest() == load_variant(str(file)).digest()

@@ -202,7 +202,10 @@ class Investigation:
 
     def inaction(self, number: int, node: str) -> list[Statement]:
         """Return the statements that best tell why a node has not acted in a step."""
-        statements = self.record(number, node).statements
+        return self.deciding_statements(self.record(number, node).statements)
+
+    def deciding_statements(self, statements: Sequence[Statement]) -> list[Statement]:
+        """Return the last statement with a limit, and the last test, in the order they ran."""
         limits = [each for each in statements if each.has_limit]
         tests = [s for s in statements if any(map(self.is_informative, conditions(s.tree)))]
         # Prefer a test of the node's state. The very last test may only end a loop over neighbours.

@@ -56,6 +56,7 @@ class Statement:
     `tests` are the `if` and `while` statements that led to it, the nearest last. `outcome` is the
     result of its own test, if known. `result` is the `return` of the last function that it called.
     `inputs` are the statements that assigned the local variables that it reads.
+    `handler_arguments` are the arguments of the outermost recorded call around the statement.
     """
 
     file: SourceFile
@@ -65,6 +66,7 @@ class Statement:
     outcome: bool | None = None
     result: Statement | None = None
     inputs: tuple[Statement, ...] = ()
+    handler_arguments: tuple[Any, ...] = ()
 
     @property
     def line(self) -> SourceLine:
@@ -148,6 +150,7 @@ class Recorder(LineWatch):
         self.paths = paths_by_address(node)
         self.frames: dict[FrameType, Activation] = {}
         self.current: Statement | None = None  # the innermost one
+        self.handler_arguments: tuple[Any, ...] = ()
         self.sent = 0  # how many of the call's sends are in the record
         self.known: dict[int, object] = {}  # the values that are in the record, by address
 
@@ -165,6 +168,8 @@ class Recorder(LineWatch):
         if frame.f_code.co_name.startswith("<") or self.source_of(frame) is None:
             frame.f_trace_lines = False
             return self.follow if frame.f_back in self.frames else None
+        if not self.frames:
+            self.handler_arguments = tuple(frame.f_locals.values())
         caller = self.current
         self.frames[frame] = Activation(caller.tests if caller else ())
         return self.follow
@@ -238,6 +243,7 @@ class Recorder(LineWatch):
         conclude(activation, line)
         tests = (each for test, each in activation.tests.items() if leads_to(test, tree))
         statement = Statement(file, tree, self.operands(frame, tree), (*activation.outer, *tests))
+        statement.handler_arguments = self.handler_arguments
         self.record.statements.append(statement)
         names = [n for each in header(tree) for n in ast.walk(each) if isinstance(n, ast.Name)]
         assigned = activation.assigned

@@ -79,7 +79,7 @@ class ScenarioInvestigation(Investigation):
         return getattr(self.trace.system, "mutant", None) is None
 
     def record_step(self, number: int, node: str) -> StepRecord:
-        """Rerun step `number`, and return the statements that ran and the values for `node`.
+        """Rerun step `number`, and return the statements and values of `node`'s handlers.
 
         A scenario's handlers are not memoized, so rerunning the whole step really executes them.
         """
@@ -88,8 +88,16 @@ class ScenarioInvestigation(Investigation):
             step = self.step(number)
             recorder = Recorder(record, None, None, self.source_of)
             recorder.run(lambda: step.step.act(step_input(step.step, step.before)))
-        # Drop the states of other nodes, which would be mistaken for writes to `node`.
-        record.values = [pair for pair in record.values if getattr(pair[0], "me", node) == node]
+
+        def is_other_node(value: Any) -> bool:
+            return getattr(value, "me", node) != node
+
+        # One step can run the handlers of several nodes, such as both ends of a link that fails.
+        # A clue about `node` must cite neither the others' statements nor their writes.
+        record.statements = [
+            s for s in record.statements if not any(map(is_other_node, s.handler_arguments[:1]))
+        ]
+        record.values = [pair for pair in record.values if not is_other_node(pair[0])]
         return record.confirmed()
 
     def callers(self, number: int) -> list[str]:
@@ -109,10 +117,18 @@ class ScenarioInvestigation(Investigation):
         printed = describe(cited_lines(lines, self.config.definition.margin))
         return printed or f"{PurePath(statement.file.path).name}:{tree.lineno}"
 
-    def inaction(self, number: int, node: str) -> list[Statement]:
-        """Return the executed statements that show why `node` did nothing. Prefer the user's."""
-        own = [s for s in self.record(number, node).statements if s.file.path not in self.modules]
-        return [self.last_test(own) or own[-1]] if own else super().inaction(number, node)
+    def deciding_statements(self, statements: Sequence[Statement]) -> list[Statement]:
+        """Choose the statements that show why a node did nothing. Prefer the user's."""
+        # A broker can migrate and get an event back in one step. Only the handler that was given
+        # the event can have dropped it.
+        statements = [*filter(self.handles_event, statements)] or statements
+        own = [s for s in statements if s.file.path not in self.modules]
+        return [self.last_test(own) or own[-1]] if own else super().deciding_statements(statements)
+
+    def handles_event(self, statement: Statement) -> bool:
+        """Return whether the statement's handler was given a message with the event at fault."""
+        messages = filter(self.config.definition.carries_event, statement.handler_arguments)
+        return any(map(self.carries, messages))
 
     # ---- events ----------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from roamcheck import Inject, LinkDown, Network, Node, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.page import detail_markup
 from roamcheck.checker.core.clues import finder
+from roamcheck.spec.algorithms import alg5_migrate, returns
 
 
 def clues_of(model, **options):
@@ -206,6 +207,43 @@ def test_a_lost_event_of_the_papers_says_since_when_the_route_is_wrong():
     assert (fate.kind, fate.step) == ("fate", 15)
     assert re.search(r"(?m)^◆ 10 ", trace.text())
     assert view_of(trace).marked_row == 10
+
+
+def keeps_nothing(i, y, m, rules):
+    return ()
+
+
+def own_migrate(i, *arguments):
+    return alg5_migrate.migrate(i, *arguments)
+
+
+@pytest.mark.parametrize(("publisher", "subscriber"), [("b1", "b2"), ("b2", "b1")])
+def test_a_returned_event_is_not_blamed_on_the_migration_in_the_same_step(publisher, subscriber):
+    """The event goes back to the old parent b1, or to the migrating broker b2 itself."""
+    scenario = {
+        "format": "roamcheck-scenario/1",
+        "name": "returned",
+        "network": {
+            "brokers": ["b1", "b2", "b3"],
+            "leaders": ["b1"],
+            "links": [["b1", "b2"], ["b1", "b3"]],
+        },
+        "filters": {"f1": {"f1": 1}},
+        "subscribers": {"s1": {"at": subscriber, "filters": ["f1"]}},
+        "publishers": {"p1": {"at": publisher}},
+        "events": {"e1": {"from": "p1", "attributes": {"f1": 1}}},
+        "start": {"subscriptions": "settled"},
+        "moves": [
+            {"id": "m1", "do": "publish", "event": "e1"},
+            {"id": "m2", "do": "migrate", "after": ["m1"], "broker": "b2", "to": "b3"},
+        ],
+    }
+    replaced = {returns.concerned: keeps_nothing, alg5_migrate.migrate: own_migrate}
+    protocol = roamcheck.variant("mft-pubsub", replace=replaced)
+    clues = clues_of(scenario, protocol=protocol, world="ideal", properties=["delivered"])
+    [fate] = of_kind(clues, "fate")
+    assert fate.text.startswith(f"{publisher} gets the event back")
+    assert sources(fate) == ["return ()"]
 
 
 def test_the_block_the_page_and_json_have_the_same_clues():

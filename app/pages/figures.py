@@ -216,6 +216,8 @@ def plot_discoveries(hunts: Sequence[Discoveries]) -> Figure:
             (found.causes, "-", "causes, in the shrunk seeds"),
             (found.kinds, "--", "kinds of failure, in all seeds"),
         ):
+            if not curve.found:  # for example, `--regressions` shrinks no failure of the base
+                continue
             seeds, counts = zip(*curve.corners(), strict=True)
             label = plot_text(f"{found.label}: {meaning}")
             axes.plot(seeds, counts, style, color=f"C{index}", label=label)

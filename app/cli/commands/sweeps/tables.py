@@ -501,7 +501,7 @@ def print_comparison(summary: CheckSummary) -> None:
                 if row["description"]:
                     print_text(row["description"], DETAIL)
                 steps = plural(row["length"], "step")
-                print_text(f"Fails in {steps}: {row['conjunct']}", DETAIL)
+                print_text(f'Fails in {steps}, at the check "{row["conjunct"]}"', DETAIL)
                 report.say(DETAIL + escape_controls(overview.replay_command(row)))
         print_omitted(len(entries), room())
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from textwrap import shorten
 from typing import Any
 
@@ -52,7 +52,7 @@ def compare(protocol: str, **flags: Any) -> None:
         for warning in result.warnings:
             report.warn(f"warning: {warning}")
         print_measures(result)
-        report.print_ending(ending_of(result, str(question.out)))
+        report.print_ending(ending_of(result, question))
     sys.exit(result.exit_code)
 
 
@@ -75,14 +75,17 @@ def print_measures(result: Comparison) -> None:
         report.table(["", "pairs", *names, "difference"], rows)
 
 
-def ending_of(result: Comparison, out: str) -> Ending:
+def ending_of(result: Comparison, question: Compare) -> Ending:
     """Return the final summary. To fit a screen, each long list shows only its first entry."""
     tried = result.tried
     scenarios = f"{tried.listed} listed and {tried.found} found scenarios"
     alike = f"both fail {tried.both_fail}, both pass {tried.both_pass}, undecided {tried.undecided}"
+    if tried.undecided and not result.unfinished:
+        alike += f" within {tried.max_states:,} states"
     rows = [
         ("fixes", first_of([*map(named, result.fixed)])),
         ("breaks", first_of([*map(named, result.broken)])),
+        ("base", result.shared_breaks),
         ("lacks", ", ".join(result.unsupported)),
         ("doubt", first_of(result.doubts) if result.verdict == "undecided" else ""),
         ("never ran", first_of([each.partition(": ")[0] for each in result.unreached])),
@@ -91,16 +94,43 @@ def ending_of(result: Comparison, out: str) -> Ending:
         ("assumes", "; ".join(result.assumptions[:3])),
         ("strict", f"refuses {', '.join(result.refused)}" if result.refused else ""),
         ("partial", f"{', '.join(result.unfinished)}; add --resume" if result.unfinished else ""),
-        ("files", os.path.join(out, "compare.html, .csv, .tex, .pdf, .json")),
+        ("files", os.path.join(str(question.out), "compare.html, .csv, .tex, .pdf, .json")),
     ]
     return Ending(
         Word.of(result.exit_code, is_refused=result.verdict != "undecided"),
         result.headline,
         result.first_to_fail if result.failures.pairs else "",
-        facts=[Fact(label, text) for label, text in rows if text],
-        commands=[Command.of(*each.replay) for each in (*result.broken, *result.fixed)[:1]],
+        facts=[*(Fact(label, text) for label, text in rows if text), *details(result)],
+        commands=[*next_commands(result, question)],
         exit_code=result.exit_code,
     )
+
+
+def details(result: Comparison) -> Iterator[Fact]:
+    """Yield the whole lists for `-v`. Scenarios are named as `roamcheck check` takes them."""
+    broken = []
+    for each in result.broken:
+        also = f"; the base violates {', '.join(each.base_violates)}" if each.base_violates else ""
+        broken.append(f"{each.target} ({each.property}{also})")
+    lists = {
+        "fixed": [f"{each.target} ({each.property})" for each in result.fixed],
+        "broken": broken,
+        "undecided": [", ".join(result.undecided)],
+        "doubts": result.doubts,
+        "never ran": result.unreached,
+    }
+    for label, texts in lists.items():
+        yield from (Fact(label, text, is_detail=True) for text in texts)
+
+
+def next_commands(result: Comparison, question: Compare) -> Iterator[Command]:
+    """Yield a replay of the first break or fix, and a full check of an undecided scenario."""
+    for change in (*result.broken, *result.fixed)[:1]:
+        yield Command.of(*change.replay)
+    if result.undecided and not result.unfinished:
+        readings = ("--readings", question.readings) if question.readings else ()
+        words = "check", result.undecided[0], "--protocol", str(question.target), *readings
+        yield Command.of(*words, purpose="to search an undecided scenario further")
 
 
 def named(change: Change) -> str:

@@ -22,13 +22,15 @@ def render_comparison(result: Comparison, table: Sequence[Sequence[str]], svg: s
     lacks = ", ".join(result.unsupported)
     lacks = lacks and f"<p>Moves that only {escape(f'{result.base} supports: {lacks}')}.</p>"
     sections = {
-        "Broken": lacks + changes(result.broken, result.protocol, is_open=True),
+        "Broken": lacks + changes(result.broken, result.protocol, is_open=True, base=result.base),
         "Fixed": changes(result.fixed, result.base, is_open=not result.broken),
         "Never ran": "".join(map(note, result.unreached)),
         "Limits": "".join(f"<p>{escape(text)}</p>" for text in limits(result)),
         "Warnings": "".join(map(note, result.warnings)),
     }
     sentences = [result.headline, result.first_to_fail]
+    if result.shared_breaks:
+        sentences.insert(1, f"{result.shared_breaks}.")
     for label, reasons in (
         ("In doubt", result.doubts),
         ("It does not pass --strict", result.refused),
@@ -58,6 +60,7 @@ def limits(result: Comparison) -> list[str]:
     if tried.undecided:
         count = plural(tried.undecided, "scenario")
         lines.append(f"Undecided: {count}, unchecked or with over {tried.max_states:,} states.")
+        lines.append(f"roamcheck check can search them further: {', '.join(result.undecided)}.")
     if result.unconfirmed:
         names = ", ".join(result.unconfirmed)
         lines.append(f"{result.protocol} fails these, and {result.base} may too: {names}.")
@@ -66,14 +69,16 @@ def limits(result: Comparison) -> list[str]:
     return lines
 
 
-def changes(entries: Sequence[Change], violator: str, is_open: bool) -> str:
+def changes(entries: Sequence[Change], violator: str, is_open: bool, base: str = "") -> str:
     """Return an HTML list of the scenarios in which the protocol `violator` violates a property.
 
-    The first `MAX_DRAWN` have their traces drawn.
+    The first `MAX_DRAWN` have their traces drawn. If `base` is named, its violations are added.
     """
     items = []
     for number, change in enumerate(entries):
         fact = f"{violator} violates {change.property} in {plural(change.length, 'step')}"
+        if base and change.base_violates:
+            fact += f"; {base} violates {', '.join(change.base_violates)} under some schedule"
         heading = f"<b>{escape(change.scenario)}</b>: {escape(fact)}"
         heading += f"<small>{escape(change.description)}</small>"
         trace = drawn(change) if number < MAX_DRAWN else note("To draw this trace, add --open:")

@@ -66,8 +66,10 @@ def caption(result: Comparison) -> str:
         f"{result.protocol} against {result.base}, in pairs of runs with the same seed.",
         f"A difference is {result.protocol} minus {result.base}, with its 95% interval.",
         f"{result.headline}.",
-        result.first_to_fail,
     ]
+    if result.shared_breaks:
+        sentences.append(f"{result.shared_breaks}.")
+    sentences.append(result.first_to_fail)
     if result.assumptions:
         sentences.append(f"Assumptions: {'; '.join(result.assumptions)}.")
     if result.unfinished:
@@ -102,7 +104,7 @@ def plot_measures(result: Comparison) -> Figure:
                 ([row.variant for row in rows], 0.18, COLOURS[1]),
             )
         ]
-        means.set_yticks(places, [wrapped(row.title, 18) for row in rows])
+        means.set_yticks(places, [wrapped(f"{row.title} (n={row.pairs:,})", 18) for row in rows])
         means.set(xlabel=unit, xlim=(0, 100 if unit == "%" else None), ylim=(len(rows) - 0.5, -0.5))
         centres = [row.difference for row in rows]
         margins = [row.margin for row in rows]
@@ -112,7 +114,7 @@ def plot_measures(result: Comparison) -> Figure:
         differences.tick_params(left=False)
         differences.spines[["top", "right", "left"]].set_visible(False)
         means.spines[["top", "right"]].set_visible(False)
-    phrases = ["lines are 95% intervals", *result.assumptions]
+    phrases = ["n counts pairs of runs", "lines are 95% intervals", *result.assumptions]
     if result.unfinished:
         phrases.append("unfinished")
     labels = [wrapped(name, 22) for name in names(result)]

@@ -10,6 +10,7 @@ import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.hunts.totals import HuntTotals
@@ -25,18 +26,20 @@ from roamcheck.checker.sweeps.report.delivery import summarize_delivery, with_fl
 from roamcheck.checker.sweeps.report.limits import READINGS
 from roamcheck.checker.sweeps.schema import ViolationEntry
 from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.model.papers.scenario import to_toml
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .changes import Checked
 from .pairs import BASE, VARIANT, Pairs, pair_up
 from .result import Change, Comparison, Measure, Tried, Verdict
-from .stages import FOUND, LISTED_STATES, PAIRED_MOVES, Stage, Stages, key_of
+from .stages import FOUND, FOUND_FILES, LISTED_STATES, PAIRED_MOVES, Stage, Stages, key_of
 
 
 def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Comparison:
-    """Return the result so far, and write the traces that it names. Raises FileError."""
+    """Return the result so far, and write the files that it names. Raises FileError."""
     sweeps = {name: stages.stage(name) for name in stages.order}
     scenarios = stages.checked(sweeps[FOUND])
+    save_found(stages, scenarios)
     outcomes = [(each, *each.outcome()) for each in scenarios]
     counts = Counter(outcome for _, outcome, _ in outcomes)
     fixed, broken = (
@@ -46,6 +49,8 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         )
         for kind in ("fixed", "broken")
     )
+    broken.sort(key=lambda c: bool(c.base_violates))  # the clearest breaks come first
+    undecided = [each for each, name, _ in outcomes if name in ("undecided", "unconfirmed")]
     unconfirmed = [key_of(each.source)[1] for each, name, _ in outcomes if name == "unconfirmed"]
     pairs = pair_up(sweeps["pairs"].store)
     failures = pairs.failures()
@@ -79,13 +84,14 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         broken=tuple(broken),
         unsupported=stages.unsupported,
         unconfirmed=tuple(unconfirmed),
+        undecided=tuple(target_of(stages, each) for each in undecided),
         failures=failures,
         tried=Tried(
             listed=len(stages.listed),
             found=len(scenarios) - len(stages.listed),
             both_fail=counts["both_fail"],
             both_pass=counts["both_pass"],
-            undecided=counts["undecided"] + counts["unconfirmed"],
+            undecided=len(undecided),
             max_states=LISTED_STATES,
             hunted=tally(sweeps["hunt"].store).outcomes.total() if "hunt" in sweeps else 0,
         ),
@@ -108,7 +114,7 @@ def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[Violation
     stem = f"{name}-{signature(origin)[:6]}" if has_namesake else name
     path = stages.out / kind / f"{safe_stem(stem)}.jsonl"
     write_text(path, trace)
-    replay = ["replay", os.path.join(".", path) if str(path).startswith("-") else str(path)]
+    replay = ["replay", as_argument(path)]
     protocol = stages.given[BASE if kind == "fixed" else VARIANT]
     if isinstance(protocol, str | os.PathLike) and is_variant_file(os.fspath(protocol)):
         replay += ["--protocol", os.fspath(protocol)]
@@ -120,7 +126,27 @@ def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[Violation
         description=description(trace) or "",
         trace=str(path),
         replay=tuple(replay),
+        target=target_of(stages, checked),
+        base_violates=tuple(sorted({each["property"] for each in checked.violations(BASE)})),
     )
+
+
+def save_found(stages: Stages, scenarios: Sequence[Checked]) -> None:
+    """Write each scenario that a random run has proposed, so that users can check it again."""
+    for each in scenarios:
+        if each.source.origin == FOUND and each.source.scenario is not None:
+            write_text(Path(target_of(stages, each)), to_toml(each.source.scenario))
+
+
+def target_of(stages: Stages, checked: Checked) -> str:
+    """Return the file or bundled name by which `roamcheck check` finds a scenario."""
+    origin, name = key_of(checked.source)
+    return as_argument(stages.out / FOUND_FILES / f"{name}.toml" if origin == FOUND else origin)
+
+
+def as_argument(path: Path | str) -> str:
+    """Return the path in a form that a command cannot mistake for an option."""
+    return os.path.join(".", path) if str(path).startswith("-") else str(path)
 
 
 def measures_of(pairs: Pairs, delivery: Stage) -> Iterator[Measure]:

@@ -71,6 +71,38 @@ def test_doing_nothing_breaks_scenarios_whose_traces_replay(monkeypatch):
     assert all(len(line) <= 80 for line in lines if "help:" not in line)
 
 
+def test_found_scenarios_are_saved_for_a_check_and_for_the_next_comparison():
+    done = compare("drops.py", "-v")
+    first = record()
+    assert first["broken"]
+    for change in first["broken"]:
+        assert change["target"] in done.stdout
+        assert roamcheck("check", change["target"], "--protocol=drops.py").returncode == 1
+        of_base = roamcheck("check", change["target"], "--protocol=mft-pubsub")
+        assert of_base.returncode == bool(change["base_violates"])
+    second = api.compare("drops.py", out="next", **SMALL | {"scenarios": "out/found-scenarios"})
+    assert (second.tried.listed, second.tried.found) == (first["tried"]["found"], 0)
+    assert len(second.broken) == len(first["broken"])
+
+
+def test_a_break_that_the_base_fails_too_is_qualified_everywhere():
+    Path("raises.py").write_text(DROPS_EVENTS.replace("return Reaction(i)", "raise ValueError"))
+    done = compare("raises.py", "--scenarios=client-then-broker")
+    [change] = (each for each in record()["broken"] if not each["is_found"])
+    assert change["property"] == "no_exception"
+    assert "delivered" in change["base_violates"]
+    files = (Path(f"out/compare.{suffix}").read_text() for suffix in ("html", "caption.txt"))
+    assert all("mft-pubsub also fails" in text for text in (done.stdout, *files))
+
+
+def test_the_suggested_check_decides_a_scenario_with_too_many_states(monkeypatch):
+    monkeypatch.setattr(stages, "LISTED_STATES", 2)
+    done = compare("unsent.py", "--scenarios=client-then-broker")
+    assert record()["undecided"] == ["client-then-broker"]
+    _, *words = done.stdout.splitlines()[-1].split()
+    assert roamcheck(*words).returncode == 1
+
+
 def test_unused_code_is_the_same_but_fails_strict_mode():
     assert compare("unsent.py").returncode == 0
     assert (record()["verdict"], record()["failures"]["first"]) == ("same", [0, 0])

@@ -4,7 +4,7 @@ import pytest
 
 from roamcheck.checker.sweeps.comparison.changes import Checked
 from roamcheck.checker.sweeps.comparison.pairs import Pairs, sign_test
-from roamcheck.checker.sweeps.comparison.result import Measure
+from roamcheck.checker.sweeps.comparison.result import Change, Comparison, Measure
 from roamcheck.checker.sweeps.comparison.verdict import worse_figures
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Source
 
@@ -58,6 +58,24 @@ def test_a_finding_counts_although_the_search_ends_before_it():
 def test_the_blame_of_a_hunt_counts_although_the_base_fails_under_another_schedule():
     failing = row("delivered")
     assert checked(failing, failing, blamed=failing["traces"]).outcome()[0] == "broken"
+
+
+@pytest.mark.parametrize(
+    ("of_base", "sentence"),
+    [
+        ([()], ""),
+        ([("delivered",)], "old also fails the broken scenario, but under another schedule"),
+        ([(), ("other",)], "old also fails 1 of the broken scenarios, but in another property"),
+        (
+            [("other",), ("other",), ("delivered", "other")],
+            "old also fails 3 of the broken scenarios,"
+            " but 2 in another property and 1 under another schedule",
+        ),
+    ],
+)
+def test_the_result_says_how_the_base_fails_broken_scenarios(of_base, sentence):
+    broken = [Change("s", True, "delivered", 1, "", "", (), base_violates=v) for v in of_base]
+    assert Comparison("worse", "old", "new", broken=tuple(broken)).shared_breaks == sentence
 
 
 def test_only_a_scenario_that_may_hide_a_break_is_searched_further():

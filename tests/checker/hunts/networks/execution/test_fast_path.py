@@ -340,10 +340,11 @@ for kind in Spray, Unsorted:
 def test_a_seed_gives_one_run_under_every_hash_seed(tmp_path):
     script = tmp_path / "runs.py"
     script.write_text(PRINT_RUNS)
+    search_path = os.pathsep.join([str(ROOT), str(ROOT / "tests")])
     outputs = {
         subprocess.check_output(
             [sys.executable, script],
-            env={**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": str(ROOT)},
+            env={**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": search_path},
             text=True,
         )
         for seed in "12"

@@ -247,6 +247,15 @@ def test_broker_answers_a_recorded_client_as_the_first_broker_did():
     assert not recorded
 
 
+def test_comparison_of_another_release_is_archived_whole(tmp_path):
+    folder = copy_folder("comparison/1", tmp_path)
+    before = snapshot(folder)
+    command = "compare", "phoenix", "--scenarios=none", "--seconds=0.001", "--out", folder
+    assert (roamcheck(*command).returncode, snapshot(folder)) == (2, before)
+    assert roamcheck(*command, "--resume").returncode == 3
+    assert snapshot(folder / "previous-1") == before
+
+
 @pytest.mark.slow
 def test_comparison_is_resumed_to_its_verdict(tmp_path):
     """The sample leaves out the subfolders, which are ordinary sweeps. So they run again."""

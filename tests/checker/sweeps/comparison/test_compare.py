@@ -165,6 +165,8 @@ def test_bad_input_writes_nothing():
     Path("out").mkdir()
     Path("out/compare.tex").write_text("mine")
     assert_refused("unsent.py")
+    Path("out/inputs.json").write_text('{"of": "another tool"}')
+    assert_refused("unsent.py", "--resume")
 
 
 def test_protocols_that_send_other_messages_make_the_same_moves():

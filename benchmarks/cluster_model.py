@@ -38,7 +38,7 @@ import pyarrow.parquet as pq
 from harness import RESULTS, BenchmarkError, conditions, save_results
 
 from roamcheck.checker.cluster.actions import Action, TaskProgress
-from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
+from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
 from roamcheck.checker.sweeps.plans.hunts.plan import SECONDS_PER_SEED, plan_hunts, stages
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan, run_sweep
@@ -217,12 +217,17 @@ def measure_tasks(store: LocalStore) -> Costs:
 def write_folder(folder: Path, sample: pa.Table, files: int, rows: int) -> float:
     """Store a finished hunt that repeats the sample. Return the seconds to write a file."""
     store = LocalStore(folder)
-    hunt_plan(files * rows).prepare(store, resume=False)
+    plan = hunt_plan(files * rows)
+    plan.prepare(store, resume=False)
+    (job,) = plan.jobs
     table = sample.take(np.arange(rows) % len(sample))
     times = []
     for first in range(0, files * rows, rows):
-        for field in map(table.schema.field, ("seed", "job")):
-            values = pa.array(np.arange(first, first + rows)).cast(field.type)
+        seeds = range(first, first + rows)
+        # A resumed sweep refuses rows whose keys are not those of its own seeds.
+        columns = {"seed": [*seeds], "job": [signature(job.key, seed) for seed in seeds]}
+        for field in map(table.schema.field, columns):
+            values = pa.array(columns[field.name], field.type)
             table = table.set_column(table.schema.get_field_index(field.name), field, values)
         times.append(timed(store.add_file, encode_table(table)))
     return median(times)

@@ -13,9 +13,11 @@ import roamcheck
 from roamcheck.checker.cluster.actions import run_with_progress, task_slots
 from roamcheck.checker.cluster.failures import package_versions
 from roamcheck.checker.cluster.session import is_connect, spark_session
+from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.checker.support.storage import sources
 from roamcheck.checker.sweeps.runners.pipeline import SESSION_DEFAULTS
 from support.commands import roamcheck as command
+from support.shipped import SHARED_GLOBAL
 from support.spark_cluster import CLUSTER_MARKS, EXECUTOR_PROPERTIES, SLOTS
 from support.sweeps import DEADLY, DEADLY_OUTCOMES, stable_rows
 
@@ -146,6 +148,15 @@ class AnyDeployment:
         assert outcomes(roamcheck.sweep("field/model.py", spark=spark)) == ["holds"]
         Path("field/tuning.py").write_text("STEP = 3")
         assert outcomes(roamcheck.sweep("field/model.py", spark=spark)) == ["violated"]
+
+    def test_each_sweep_of_a_variant_sees_the_present_value_of_a_global(self, spark):
+        Path("limited.py").write_text(SHARED_GLOBAL)
+        protocol = load_variant("limited.py")
+        limits = protocol.definition.broker.has_room.__globals__["LIMITS"]
+        for limit, outcome in (5, "holds"), (0, "violated"), (5, "holds"):
+            limits[0] = limit
+            frame = roamcheck.sweep("figure-1b", protocol=protocol, spark=spark)
+            assert outcomes(frame) == [outcome]
 
     def test_file_that_was_not_shipped_fails_the_sweep(self, master_args):
         Path("x").write_text("1")

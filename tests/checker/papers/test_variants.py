@@ -21,7 +21,7 @@ from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS, behaviour
 from roamcheck.spec.repaired import custody
 from roamcheck.spec.rules import Reaction
 from support.commands import roamcheck as run
-from support.shipped import unpickled_elsewhere
+from support.shipped import SHARED_GLOBAL, unpickled_elsewhere
 
 FAR = "broker-migration-far"
 MINE = """\
@@ -229,25 +229,6 @@ def test_pickled_variant_needs_none_of_its_files(mine):
     restored = unpickled_elsewhere(content)
     assert restored.digest() == loaded.digest()
     assert outcome(restored) == (True, 18)
-
-
-SHARED_GLOBAL = """
-from dataclasses import dataclass
-from roamcheck import variant
-from roamcheck.spec.state import Broker
-
-LIMITS = [5]
-
-@dataclass(frozen=True)
-class Limited(Broker):
-    def has_room(self):
-        return LIMITS[0] > 0
-
-def has_room(i: Limited):
-    return bool(LIMITS) and i.has_room()
-
-protocol = variant("mft-pubsub", broker=Limited, always=[has_room])
-"""
 
 
 def test_unpickling_leaves_the_methods_of_a_variant_with_their_globals(tmp_path):

@@ -71,3 +71,17 @@ def test_sweep_and_its_report_count_the_doubtful_passes(arguments, printed, tmp_
     assert f"but 1 of those {DOUBT}" in output("report results -v --html report.html")
     assert DOUBT in output("report results")
     assert DOUBT in (tmp_path / "report.html").read_text()
+
+
+@pytest.mark.parametrize("events", [0, 1])
+def test_an_enumeration_counts_the_vacuous_passes_that_strict_mode_refuses(events, tmp_path):
+    sizes = f"--enumerate --brokers 2 --moves 0 --publishers {events} --events {events}"
+    output(f"scenarios {sizes} --out saved")
+    codes = [roamcheck("check", file, "--strict").returncode for file in tmp_path.glob("saved/*")]
+    summary = output(f"check {sizes}")
+    if events:
+        assert set(codes) == {0}
+        assert "vacuous" not in summary
+    else:
+        assert set(codes) == {3}
+        assert f"{len(codes)} scenarios with vacuous" in summary

@@ -100,7 +100,9 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
         states=result.stats.states,
         verdicts=tuple(verdicts),
         causes=tuple(causes),
-        warnings=result.warnings,
+        # A vacuous pass has no warning of its own, since a single check marks it in its table of
+        # properties. A batch prints no such table.
+        warnings=tuple(dict.fromkeys([*result.warnings, *result.doubts])),
         failed=failed or None,
         fails_only_strict=result.ok and not result.passes_strict,
     )

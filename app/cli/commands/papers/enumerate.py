@@ -487,7 +487,8 @@ def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
         ("undecided", len(totals.failed), "in which the model failed"),
         ("skipped", caveats.inapplicable, "to which the protocol does not apply"),
         ("untested", totals.unfired, "with a move that never fires"),
-        ("strict", totals.holds_not_strict, f"passed, but {NOT_STRICT}"),
+        # `--enumerate` itself refuses `--strict`.
+        ("strict", totals.holds_not_strict, f"passed, but {NOT_STRICT} if checked singly"),
         *(("warnings", count, f"with {code}") for code, count in sorted(caveats.warnings.items())),
     ]
     for label, count, text in doubts:

@@ -1,8 +1,13 @@
 """The options that choose how to interpret the papers, where they are silent or contradictory.
 
 Each option is called a reading. For example, `queue` says whether an event is queued once per
-routing entry or once per subscriber. A reading's first value, called "printed", takes the paper
-literally. Its "amended" value is our correction. A verdict holds only for the chosen readings.
+routing entry or once per subscriber. A verdict holds only for the chosen readings.
+
+Not every value interprets a paper, so each has a `Kind`. A reading's first value, called "printed",
+is its default. That is the literal text where the papers have one, except for `return-to`.
+
+The set "amended" is our protocol, not the authors'. It has two fair readings and eight fixes of
+ours, and contradicts Figure 4 of the 2019 report (TR19).
 
 A reading with a single value only documents an interpretation, and no code depends on it.
 """
@@ -11,8 +16,20 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
+from enum import StrEnum
 
 from roamcheck.nodes.errors import UsageError
+
+
+class Kind(StrEnum):
+    """How a value of a reading relates to the papers. Only LITERAL and FAIR speak for them."""
+
+    LITERAL = "literal"  # what a paper prints
+    FAIR = "fair"  # another meaning that the text supports
+    FIX = "fix"  # our change to the published protocol
+    FEATURE = "feature"  # an optional ability, which corrects nothing
+    CHOICE = "choice"  # our modelling choice, where the papers give no rule
+    REPAIR = "repair"  # a part of our repaired protocol, or its removal
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,18 +39,27 @@ class Reading:
     name: str
     source: str
     question: str
-    values: tuple[str, ...]  # the printed value first
-    amended: str | None = None  # the corrected value, or None if the printed value stands
+    values: tuple[str, ...]  # the default first
+    amended: str | None = None  # its value in the set "amended", or None for the default
     # the protocols that it applies to, or HEARTBEATS; empty for all protocols
     only: tuple[str, ...] = ()
     # Whether traces leave this reading out while it has its default ("printed") value. Set for
     # readings added after the trace format was fixed.
     omit_if_printed: bool = False
+    # The kind of each value, in order. If empty, the first is literal and the others are our fixes.
+    kinds: tuple[Kind, ...] = ()
 
     @property
     def printed(self) -> str:
-        """The value that takes the paper literally."""
+        """The default value. It is not always the literal text; `kind` tells."""
         return self.values[0]
+
+    def kind(self, value: str) -> Kind:
+        """Return whether `value` is the papers' text, a fair reading of it, or our own."""
+        index = self.values.index(value)
+        if self.kinds:
+            return self.kinds[index]
+        return Kind.FIX if index else Kind.LITERAL
 
     def applies_to(self, protocol: str | None, by_messages: bool) -> bool:
         """Return whether this reading concerns `protocol`, or any protocol if that is None.
@@ -59,12 +85,14 @@ READINGS: tuple[Reading, ...] = (
         "is an event for a down interface queued once per matching entry, or once per subscriber?",
         ("per-entry", "per-subscriber"),
         amended="per-subscriber",
+        kinds=(Kind.LITERAL, Kind.FAIR),
     ),
     Reading(
         "flush",
         "TR19 Alg. 2 l.38–40, WN23 Alg. 2 l.42–43",
         "if the interface is down, does sendQueuedMessages return or loop forever?",
         ("return", "spin"),
+        kinds=(Kind.LITERAL, Kind.LITERAL),  # TR19 prints the first, and WN23 the second
     ),
     Reading(
         "rep-route",
@@ -106,6 +134,7 @@ READINGS: tuple[Reading, ...] = (
         "(the prose) or the path length h + h_j + 1, or is it rejected only by the home broker?",
         ("message", "path", "home", "listed"),
         amended="home",
+        kinds=(Kind.LITERAL, Kind.FIX, Kind.FIX, Kind.FAIR),
     ),
     Reading(
         "newer-child",
@@ -128,6 +157,7 @@ READINGS: tuple[Reading, ...] = (
         "does C hold all subscribers outside O, exclude those routed through the new parent, or "
         "hold only those with a live next hop?",
         ("all-but-old", "neither-old-nor-new", "live"),
+        kinds=(Kind.LITERAL, Kind.FAIR, Kind.FIX),
     ),
     Reading(
         "announce",
@@ -149,6 +179,7 @@ READINGS: tuple[Reading, ...] = (
         " its original targets?",
         ("table", "original"),
         amended="original",
+        kinds=(Kind.CHOICE, Kind.LITERAL),  # §5 stores every event; `table` can drop one
     ),
     Reading(
         "on-return",
@@ -163,24 +194,28 @@ READINGS: tuple[Reading, ...] = (
         "after a merge, does every broker whose next hop to the leader is reversed migrate, or "
         "only the joining broker?",
         ("every-changed-hop", "joiner-only"),
+        kinds=(Kind.LITERAL, Kind.FAIR),
     ),
     Reading(
         "mig-argument",
         "WN23 Alg. 1 l.19",
         "what is the first argument of MIG, which is misprinted as f?",
         ("b",),
+        kinds=(Kind.FAIR,),
     ),
     Reading(
         "merges",
         "TR19 §4, silent",
         "may a component merge again while an earlier merge is still reversing next hops?",
         ("wait", "at-once"),
+        kinds=(Kind.CHOICE, Kind.CHOICE),
     ),
     Reading(
         "losses-left",
         "a modelling choice",
         "does the environment's budget count as spent while message losses remain?",
         ("spent", "not-spent"),
+        kinds=(Kind.CHOICE, Kind.CHOICE),
     ),
     Reading(
         "acknowledged-links",
@@ -188,6 +223,7 @@ READINGS: tuple[Reading, ...] = (
         "does every link number, acknowledge and retransmit its messages?",
         ("off", "on"),
         only=(REPAIRED,),
+        kinds=(Kind.REPAIR, Kind.FEATURE),
     ),
     Reading(
         "custody",
@@ -195,6 +231,7 @@ READINGS: tuple[Reading, ...] = (
         "does a broker keep a sent event until the subscriber acknowledges it?",
         ("off", "on"),
         only=(REPAIRED,),
+        kinds=(Kind.REPAIR, Kind.FEATURE),
     ),
     Reading(
         "matching",
@@ -204,6 +241,7 @@ READINGS: tuple[Reading, ...] = (
         ("every-broker", "first-broker"),
         only=PHOENIX,
         omit_if_printed=True,
+        kinds=(Kind.LITERAL, Kind.FEATURE),
     ),
     Reading(
         "replay",
@@ -213,10 +251,11 @@ READINGS: tuple[Reading, ...] = (
         ("wanted", "unwanted", SINCE_TIMESTAMP),
         only=PHOENIX,
         omit_if_printed=True,
+        kinds=(Kind.LITERAL, Kind.FEATURE, Kind.FEATURE),
     ),
     Reading(
         "next-hop",
-        "TR19 §4, silent",
+        "TR19 §4",
         "does a broker follow the first sender of a round, or wait half a round for its current "
         "next hop?",
         ("first", "patient"),
@@ -238,6 +277,7 @@ READINGS: tuple[Reading, ...] = (
         ("taken", "refused"),
         amended="refused",
         only=HEARTBEATS,
+        kinds=(Kind.CHOICE, Kind.CHOICE),
     ),
     Reading(
         "old-link",
@@ -247,6 +287,7 @@ READINGS: tuple[Reading, ...] = (
         ("falls", "drains", "numbered"),
         amended="numbered",
         only=HEARTBEATS,
+        kinds=(Kind.CHOICE, Kind.CHOICE, Kind.FIX),
     ),
     Reading(
         "short-break",
@@ -256,6 +297,7 @@ READINGS: tuple[Reading, ...] = (
         ("unnoticed", "migrates"),
         amended="migrates",
         only=HEARTBEATS,
+        kinds=(Kind.CHOICE, Kind.CHOICE),
     ),
     Reading(
         "path-change",
@@ -270,6 +312,7 @@ READINGS: tuple[Reading, ...] = (
         "which of two leaders wins: the one with the smaller name, or the older one?",
         ("name", "oldest"),
         only=HEARTBEATS,
+        kinds=(Kind.CHOICE, Kind.CHOICE),
     ),
     Reading(
         "joined",
@@ -277,6 +320,7 @@ READINGS: tuple[Reading, ...] = (
         "how does a broker learn that it has gained or lost a child?",
         ("known",),
         only=HEARTBEATS,
+        kinds=(Kind.CHOICE,),
     ),
 )
 
@@ -290,6 +334,7 @@ ABLATIONS: dict[str, Reading] = {
         ("in", "taken-out"),
         only=(REPAIRED,),
         omit_if_printed=True,
+        kinds=(Kind.REPAIR, Kind.REPAIR),
     )
     for name, lines, text in (
         ("pub-targets", "Alg. 2 l.29", "PUB names its targets"),
@@ -425,9 +470,9 @@ NAMED_SETS: dict[str, Readings] = {"printed": PRINTED, "amended": AMENDED}
 
 
 def named_set(name: str, by_messages: bool) -> Readings:
-    """Return the literal ("printed") or corrected ("amended") interpretation of the papers.
+    """Return the default readings ("printed"), or those of our own protocol ("amended").
 
-    With `by_messages`, the corrections also cover the heartbeat protocol.
+    With `by_messages`, our changes also cover the heartbeat protocol.
     """
     amended = {r.name: r.amended for r in READINGS if r.amended and r.only == HEARTBEATS}
     return NAMED_SETS[name].with_values(amended if by_messages and name == "amended" else {})

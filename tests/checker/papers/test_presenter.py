@@ -146,7 +146,7 @@ def test_trace_step_record_has_kind_endpoints_and_message(name, number, kind, en
 
 
 def test_interactive_replay_navigates_a_trace_and_takes_alternative_steps():
-    trace = replayed("mft-pubsub.no-routing-loop")
+    trace = replayed("mft-pubsub-r.no-routing-loop")
     session = Session(trace.system, trace)
     assert "   1  " in session.execute("n")
     assert session.execute("p") == "initial state"

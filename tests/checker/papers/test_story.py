@@ -68,8 +68,8 @@ def test_an_overflow_is_blamed_on_the_step_that_drops_the_event():
     ("name", "moves"),
     [
         (
-            "modular.no-duplicate",
-            "Subscriber s1 detaches from b1 (step 1). Publisher p1 publishes e1 at b2 (step 3)."
+            "phoenix.eventual-delivery",
+            "Subscriber s1 detaches from b1 (step 1). Publisher p1 publishes e1 at b2 (step 2)."
             " Subscriber s1 resumes at b1 (step 6).",
         ),
         (

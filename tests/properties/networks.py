@@ -67,9 +67,10 @@ def scenario(layout, kinds, times=99, events=EVENTS):
 
 
 @cache  # a state is immutable, so runs can share their first
-def first_state(layout, protocol, kinds, acknowledged=False):
-    reading = {"acknowledged-links": "on"} if acknowledged else {}
-    return start(scenario(layout, kinds), protocol=protocol, reading=reading)
+def first_state(layout, protocol, kinds, acknowledged=False, readings=(), client_links="queued"):
+    reading = dict(readings) | ({"acknowledged-links": "on"} if acknowledged else {})
+    assumed = {"client-links": client_links}
+    return start(scenario(layout, kinds), protocol=protocol, reading=reading, assumptions=assumed)
 
 
 def steps(state, kind):

@@ -21,10 +21,12 @@ def scripts(kinds):
     return st.lists(move, min_size=8, max_size=8)
 
 
-def play(protocol, kinds, is_calm, layout, script):
+def play(protocol, kinds, is_calm, layout, script, readings=()):
     """Return the state after the script, and the steps that it chose."""
     allowed = (*kinds, "merge") if "partition" in kinds else tuple(kinds)  # the oracle merges
-    state, story = first_state(layout, protocol, allowed), []
+    # A hasty client's MIG could be dropped with a queued link. That loss would hide the race.
+    links = "queued" if is_calm else "instant"
+    state, story = first_state(layout, protocol, allowed, readings=readings, client_links=links), []
     for kind, choice in script:
         offered = steps(state, kind) if kind else []
         if offered:
@@ -70,6 +72,26 @@ FAILURES = {
     "a tree is cut and merged": ("stranded event", ["partition", "publish"], CALM),
     "two filters match": ("duplicate", ["change_filter", "move_client", "publish"], CALM),
 }
+# The papers' text also supports these readings. They are not fixes of ours.
+FAIR = (
+    ("hop-test", "listed"),
+    ("queue", "per-subscriber"),
+    ("children", "neither-old-nor-new"),
+    ("reroot", "joiner-only"),
+    ("return-to", "original"),
+)
+# Each failure's status, and the faults of the same steps under all the fair readings.
+STATUS = {
+    "a client moves and returns": ("fails under the fair readings too", {"wrong route"}),
+    "a client moves, then a broker": ("fails under the fair readings too", {"wrong route"}),
+    "a broker moves under an event": (
+        "our default return-to=table drops the event; the paper's rule leaves it stored",
+        {"stranded event"},
+    ),
+    "the radio drops an event": ("silent loss is outside the papers' claims", {"lost event"}),
+    "a tree is cut and merged": ("literal pseudocode only; try hop-test=listed", set()),
+    "two filters match": ("literal pseudocode only; try queue=per-subscriber", set()),
+}
 OUR_PROPERTY = {
     "wrong route": "routing-converged",
     "lost event": "delivered",
@@ -89,7 +111,13 @@ def test_hypothesis_finds_and_shrinks_a_failure(name):
     runs = st.tuples(layouts("2-3", subscribers=1), scripts(kinds))
     layout, script = find(runs, fails, settings=examples(3000), random=Random(0))
     state, story = play(PUBLISHED, kinds, pace, layout, script)
-    print(f"\n{name}: {fault}", layout, *story, sep="\n    ")  # shown by pytest -s
+    status, fair_faults = STATUS[name]
+    print(f"\n{name}: {fault}", status, layout, *story, sep="\n    ")  # shown by pytest -s
     for k, (kind, _) in enumerate(script):  # the run has shrunk until each move is needed
         assert kind is None or not fails((layout, [*script[:k], (None, 0), *script[k + 1 :]]))
     assert OUR_PROPERTY[fault] in oracle.healed(state).violated  # roamcheck agrees with the oracle
+    # A reading that the status names must explain the difference on its own.
+    named = tuple(reading for reading in FAIR if f"{reading[0]}=" in status)
+    for readings in (FAIR, named):
+        fair_state, fair_story = play(PUBLISHED, kinds, pace, layout, script, readings)
+        assert (fair_story, oracle.eventual_faults(fair_state)) == (story, fair_faults)

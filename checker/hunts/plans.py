@@ -1,7 +1,8 @@
 """Turn a seed into the list of random digits that configures one test run.
 
 The list is the run's *plan*. Each digit selects a setting, such as how often links fail. Hypothesis
-draws a few plans for each *round*, which is a block of `ROUND_SEEDS` consecutive seeds.
+draws a few plans for each *round*, which is a block of `ROUND_SEEDS` consecutive seeds. It sees
+no result of a run, so it learns nothing.
 """
 
 from __future__ import annotations

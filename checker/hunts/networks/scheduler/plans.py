@@ -2,7 +2,7 @@
 
 Runs that all use the same probabilities rarely reach an extreme. So each plan makes some moves rare
 and others frequent (swarm testing). `hunts/plans.py` draws a digit from 0 to 7 for each setting,
-which indexes a table here. Hypothesis prefers low digits, so mild values come first.
+which indexes a table here.
 """
 
 from __future__ import annotations

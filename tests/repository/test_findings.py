@@ -1,38 +1,231 @@
-"""The advertised bugs exist, under the stated hop tests and through the lines that are blamed."""
+"""Each row of FINDINGS.md has the status, effect and fix that it states.
+
+The counterexamples of the appendix also execute the lines that they blame.
+"""
 
 from __future__ import annotations
 
 import json
 import re
+from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 
 import pytest
 
 from roamcheck import check, load
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.model.papers.build import build
+from roamcheck.spec.readings import READINGS, REPAIRED, Kind
 from support.commands import roamcheck
 
 ROOT = Path(__file__).parents[2]
-ROW = re.compile(r"\| `([\w-]+)` \| `([\w-]+)` \| (both|pseudocode only) \|$", re.MULTILINE)
-FINDINGS = ROW.findall((ROOT / "FINDINGS.md").read_text(encoding="utf-8"))
 COUNTEREXAMPLES = re.findall(
     r"^\| `([\w-]+)` \| `([\w-]+)` \| (?:`(.*)` )?\| (\d+) \| (?:(Alg.*) )?\|$",
     (ROOT / "docs" / "appendix" / "findings.md").read_text(encoding="utf-8"),
     re.MULTILINE,
 )
+# A row's status is the heading of its table.
+ALWAYS = "Under every fair reading that we tried"
+LITERAL_ONLY = "Only under the literal pseudocode"
+UNCLAIMED = "Outside the papers' claims"
+PROPERTY_OF_EFFECT = {
+    "Event dropped": "delivered",
+    "Event stored": "delivered",
+    "Event circulates forever": "eventual-quiescence",
+    "Wrong route": "no-routing-loop",
+    "Missing filter": "routing-converged",
+    "Duplicate": "no-duplicate",
+}
+APPLICABLE = {each.name: each for each in READINGS if each.applies_to("mft-pubsub", False)}
 
 
-@pytest.mark.parametrize("rule", ["message", "listed"])
-@pytest.mark.parametrize(("scenario", "name", "rules"), FINDINGS)
-def test_summary_says_under_which_hop_tests_a_bug_exists(scenario, name, rules, rule):
-    result = check(load(scenario, reading={"hop-test": rule}), properties=[name])
-    is_expected = rules == "both" or rule == "message"
-    assert result[name].status == ("violated" if is_expected else "holds")
+def settings_in(options):
+    """Return options as a dict: `--world ideal --reading a=b` is {"world": "ideal", "a": "b"}."""
+    return dict(re.findall(r"--(?:reading )?([\w-]+)[ =]([\w-]+)", options))
 
 
-def test_demo_shows_a_scenario_whose_bugs_all_exist_under_both_hop_tests():
+@dataclass
+class Finding:
+    status: str
+    effect: str
+    command: str
+    fix: str
+
+    @property
+    def scenario(self):
+        return self.command.split()[2]
+
+    @property
+    def settings(self):
+        return settings_in(self.command)
+
+    def __str__(self):
+        return f"{self.scenario} {self.settings['property']}"
+
+    def system(self, changes):
+        """Load the command's scenario, with some of its settings replaced."""
+        reading = self.settings | changes
+        del reading["property"]
+        names = {"world", "assumptions", "protocol", "readings"} & reading.keys()
+        options = {name: reading.pop(name) for name in names}
+        return load(self.scenario, reading=reading, **options)
+
+    def fails(self, changes):
+        name = self.settings["property"]
+        status = check(self.system(changes), properties=[name], first=True, audit=0)[name].status
+        assert status in ("holds", "violated")
+        return status == "violated"
+
+    def fates(self, changes):
+        """Return what became of the undelivered events, over all quiescent states."""
+        layout = self.system(changes).config.layout()
+        search = MemoizedSearch(build(layout, ()), None, None, False)
+        search.explore(None)
+        fates = set()
+        for row, is_quiescent in zip(search.states, search.quiescent, strict=True):
+            if not is_quiescent:
+                continue
+            brokers = [search.values[row[slot]] for slot in layout.broker.values()]
+            for subscriber in (search.values[row[slot]] for slot in layout.subscriber.values()):
+                stored = {event for broker in brokers for event in broker.queue(subscriber.me)}
+                for event in {*subscriber.owed} - {*subscriber.received}:
+                    fates.add("Event stored" if event in stored else "Event dropped")
+        return fates
+
+
+def findings():
+    """Yield the rows of the tables. A row in another form is an error, so none is skipped."""
+    page = (ROOT / "FINDINGS.md").read_text(encoding="utf-8")
+    section = page.partition("\n## What fails in MFT-PubSub\n")[2].partition("\n## ")[0]
+    for part in section.split("\n### ")[1:]:
+        status, *lines = part.splitlines()
+        _header, _rule, *rows = (line for line in lines if line.startswith("|"))
+        for row in rows:
+            _, effect, command, fix = row.strip("| ").split(" | ")
+            yield Finding(status, effect, command.strip("`"), fix.split("`")[1])
+
+
+FINDINGS = list(findings())
+
+
+def values_of(reading, *kinds):
+    return [value for value in reading.values if reading.kind(value) in kinds]
+
+
+def combinations(values):
+    return [dict(zip(values, chosen, strict=True)) for chosen in product(*values.values())]
+
+
+def mixtures(*kinds):
+    """Return every way to give each reading one of its values of these kinds, if it has any."""
+    values = {name: values_of(reading, *kinds) for name, reading in APPLICABLE.items()}
+    return combinations({name: each for name, each in values.items() if each})
+
+
+FAIR_MIXTURES = mixtures(Kind.LITERAL, Kind.FAIR)
+SINGLE_FIXES = [
+    {name: value} for name, reading in APPLICABLE.items() for value in values_of(reading, Kind.FIX)
+]
+# Each changes one of our modelling choices. The fair mixtures already replace `return-to=table`.
+OTHER_CHOICES = [
+    *(
+        {name: value}
+        for name, reading in APPLICABLE.items()
+        for value in values_of(reading, Kind.CHOICE)
+        if value != reading.printed
+    ),
+    {"assumptions": {"client-links": "instant"}},
+]
+
+
+def agreeing(settings):
+    """Return the fair mixtures that keep the readings in `settings`."""
+    kept = {name: value for name, value in settings.items() if name in APPLICABLE}
+    return [mixture for mixture in FAIR_MIXTURES if kept.items() <= mixture.items()]
+
+
+def with_status(*statuses):
+    rows = [finding for finding in FINDINGS if finding.status in statuses]
+    return pytest.mark.parametrize("finding", rows, ids=str)
+
+
+every_finding = with_status(ALWAYS, LITERAL_ONLY, UNCLAIMED)
+
+
+def test_the_tables_have_the_three_statuses_and_the_mixtures_have_both_hop_tests():
+    assert {finding.status for finding in FINDINGS} == {ALWAYS, LITERAL_ONLY, UNCLAIMED}
+    assert {mixture["hop-test"] for mixture in FAIR_MIXTURES} == {"message", "listed"}
+
+
+@every_finding
+def test_the_command_fails_as_written_and_passes_with_its_fix(finding, tmp_path):
+    words = finding.command.split()[1:]
+    assert roamcheck(*words, cwd=tmp_path).returncode == 1
+    assert roamcheck(*words, *finding.fix.split(), cwd=tmp_path).returncode == 0
+
+
+@with_status(ALWAYS, UNCLAIMED)
+def test_no_mixture_of_fair_readings_removes_the_failure(finding):
+    assert [mixture for mixture in FAIR_MIXTURES if not finding.fails(mixture)] == []
+
+
+@with_status(LITERAL_ONLY)
+def test_the_literal_text_fails_and_every_mixture_with_the_named_fair_reading_passes(finding):
+    ((name, value),) = settings_in(finding.fix).items()
+    assert APPLICABLE[name].kind(value) == Kind.FAIR
+    assert [mixture for mixture in mixtures(Kind.LITERAL) if not finding.fails(mixture)] == []
+    assert [mixture for mixture in agreeing({name: value}) if finding.fails(mixture)] == []
+
+
+@with_status(ALWAYS, UNCLAIMED)
+def test_exactly_the_duplicates_and_silent_losses_are_outside_the_claims(finding):
+    is_silent = finding.system({}).config.layout().assume.radio == "silent"
+    assert (finding.status == UNCLAIMED) == (is_silent or finding.effect == "Duplicate")
+
+
+@every_finding
+def test_no_modelling_choice_of_ours_causes_the_failure(finding):
+    assert [choices for choices in OTHER_CHOICES if not finding.fails(choices)] == []
+    # What fails in the ideal world also fails in the real one (tests/agreement/test_table.py).
+    # Only a row that needs a late detection may leave out the most favourable network.
+    assert finding.fails({"world": "ideal"}) == ("world" in finding.settings)
+
+
+@every_finding
+def test_the_effect_is_what_happens_to_the_event(finding):
+    assert PROPERTY_OF_EFFECT[finding.effect] == finding.settings["property"]
+    if finding.settings["property"] == "delivered":
+        failing = agreeing(finding.settings) if finding.status == ALWAYS else mixtures(Kind.LITERAL)
+        for changes in ({}, *failing):
+            assert finding.fates(changes) == {finding.effect}, changes
+
+
+@every_finding
+def test_no_smaller_fix_passes(finding):
+    fix = settings_in(finding.fix)
+    if fix.get("protocol") != REPAIRED:
+        assert len(fix) == 1
+        return
+    assert finding.fails({"readings": "amended"})
+    assert [single for single in SINGLE_FIXES if not finding.fails(single)] == []
+    if len(fix) > 1:
+        assert len(fix) == 2 and finding.fails({"protocol": REPAIRED})
+
+
+def test_one_mixture_removes_the_loop_that_needs_no_move_of_a_client():
+    """That is why the loop has no row, as docs/findings/protocols.md says."""
+    command = "roamcheck check hunt-child-above-parent --property eventual-quiescence --world ideal"
+    loop = Finding("", "", command, "")
+    values = {"hop-test": ("message", "listed"), "children": ("all-but-old", "neither-old-nor-new")}
+    passing = [mixture for mixture in combinations(values) if not loop.fails(mixture)]
+    assert passing == [{"hop-test": "message", "children": "neither-old-nor-new"}]
+
+
+def test_demo_shows_a_scenario_that_fails_under_every_fair_reading():
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
     (demo,) = re.findall(r"^demo:.*\n.*roamcheck check ([\w-]+)", makefile, re.MULTILINE)
-    assert {rules for scenario, _, rules in FINDINGS if scenario == demo} == {"both"}
+    assert {finding.status for finding in FINDINGS if finding.scenario == demo} == {ALWAYS}
     assert (ROOT / "docs" / "pictures" / f"{demo}.svg").exists()
 
 

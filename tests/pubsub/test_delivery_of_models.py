@@ -102,6 +102,19 @@ def test_only_the_moves_of_all_models_are_drawn():
     assert rows_of(planned, 1)[0]["error"] is None
 
 
+@pytest.mark.parametrize("kinds", ["client-move,link-down", "client-move,link-down,merge"])
+def test_merge_is_left_out_with_a_note_and_a_model_changes_no_other_curve(kinds):
+    options = {"brokers": 5, "moves": 6, "loss": 0.2, "radio": "detected", "protocol": "mft-pubsub"}
+    beside = plan("printed", kinds=kinds, **options)
+    assert beside.asked["kinds"] == ["client-move", "link-down"]
+    assert any(label == "merges" for label, _ in beside.asked["model_notes"]) == ("merge" in kinds)
+    options = SMALLEST | options | {"kinds": beside.asked["kinds"]}
+    alone = rows_of(plan_of(question_from(Entry("sweep", PYTHON), [], options)), seeds=4)
+    assert total(alone, "lost") > 0
+    for row, other in zip(alone, rows_of(beside, seeds=4), strict=True):
+        assert row | {"seconds": 0} == other | {"seconds": 0}
+
+
 @pytest.mark.parametrize(
     ("model", "options", "label", "words"),
     [

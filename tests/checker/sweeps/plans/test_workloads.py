@@ -21,7 +21,9 @@ def test_a_rate_is_a_number_from_zero_to_below_one():
 @pytest.mark.parametrize(
     ("bounds", "base", "kinds"),
     [
-        ({}, "mft-pubsub", ("client-move", "migrate", "link-down")),
+        ({}, "mft-pubsub", ("client-move", "migrate", "link-down", "merge")),
+        ({}, "phoenix", ("client-move",)),
+        ({"kinds": "merge,link-down"}, "mft-pubsub", ("link-down", "merge")),
         ({"kinds": "link-down"}, "mft-pubsub", ("link-down",)),
         ({"moves": "0-1", "kinds": "migrate"}, "mft-pubsub", ("migrate",)),
         ({"moves": 0}, "mft-pubsub", ()),

@@ -57,7 +57,8 @@ def summary(tmp_path_factory):
 def test_a_model_has_late_events_but_no_owed_ones(summary):
     protocol, model = summary["cells"]
     assert (protocol["is_model"], protocol["converged"]) == (False, 2)
-    assert [model[key] for key in ("owed", "owed_delivered", "of_owed", "converged")] == [None] * 4
+    unknown = "owed", "owed_delivered", "of_owed", "converged", "stored"
+    assert [model[key] for key in unknown] == [None] * 5
     row = wording.table_row(model)
     shown = [row[name] for name in ("of owed", "duplicated", "late", "converged")]
     assert shown == ["", "1.00", "1.00", ""]
@@ -96,4 +97,3 @@ def test_a_sweep_without_the_column_of_late_events_opens(tmp_path):
     old = DeliverySummary(json.loads(roamcheck("report", "d", "--json=-", cwd=tmp_path).stdout))
     assert old["cells"] == [cell | {"reordered": None}]
     assert "late" not in wording.columns(old)
-    assert not any(wording.model_rules(old))

@@ -210,7 +210,8 @@ def test_no_smaller_fix_passes(finding):
     assert finding.fails({"readings": "amended"})
     assert [single for single in SINGLE_FIXES if not finding.fails(single)] == []
     if len(fix) > 1:
-        assert len(fix) == 2 and finding.fails({"protocol": REPAIRED})
+        assert len(fix) == 2
+        assert finding.fails({"protocol": REPAIRED})
 
 
 def test_one_mixture_removes_the_loop_that_needs_no_move_of_a_client():

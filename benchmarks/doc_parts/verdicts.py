@@ -42,7 +42,7 @@ def shortest_counterexamples(readings: str) -> dict[tuple[str, str], tuple[int, 
 
 
 def verdict_table() -> str:
-    """Return the shortest counterexample, if any, for each property and printed protocol."""
+    """Return the stored counterexample, if any, for each property and printed protocol."""
     shortest = shortest_counterexamples("printed")
 
     def cell(protocol: str, prop: str) -> str:
@@ -50,8 +50,9 @@ def verdict_table() -> str:
             return "n/a"
         if (protocol, prop) not in shortest:
             return "holds"
-        length, scenario = shortest[protocol, prop]
-        return f"[{length}](../../traces/{protocol}.{prop}.jsonl) {scenario}"
+        path = f"traces/{protocol}.{prop}.jsonl"
+        header = json.loads((ROOT / path).read_text(encoding="utf-8").partition("\n")[0])
+        return f"[{header['length']}](../../{path}) {header['scenario']['name']}"
 
     rows = [
         [property_label(name), *(cell(protocol, name) for protocol in PROTOCOLS)]
@@ -65,9 +66,12 @@ def readings_table() -> str:
     rows = []
     for reading in READINGS:
         named = (reading.printed, reading.amended or reading.printed)
-        others = ", ".join(code(value for value in reading.values if value not in named))
+        shown = {value: f"`{value}` ({reading.kind(value)})" for value in reading.values}
+        amended = shown[reading.amended] if reading.amended else ""
+        others = ", ".join(shown[value] for value in reading.values if value not in named)
         scope = f" ({', '.join(code(reading.only))})" if reading.only else ""
-        rows.append(
-            [f"`{reading.name}`", reading.question + scope, *code(named), others, reading.source]
-        )
-    return table(["reading", "question", "printed", "amended", "other values", "source"], rows)
+        values = [shown[reading.printed], amended, others]
+        rows.append([f"`{reading.name}`", reading.question + scope, *values, reading.source])
+    return table(
+        ["reading", "question", "printed", "amended, if different", "other values", "source"], rows
+    )

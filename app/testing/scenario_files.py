@@ -1,7 +1,7 @@
 """Collect scenario files (TOML descriptions of a network and its moves) as pytest tests.
 
 There is one test for each property, protocol and set of *readings*, which are interpretations of
-ambiguous passages in the protocols' papers.
+ambiguous passages in the protocols' papers, or our fixes to them.
 """
 
 from __future__ import annotations

@@ -5,6 +5,9 @@ their link fails. The 2019 report (TR19 §5) says only: "if an error occurs, the
 the message as undelivered". Two options fill in the details: `readings.return_to` selects the
 subscribers for whom the event is kept, and `readings.on_return` chooses between queueing and
 rerouting. The protocols of 2016 have no queues and lose the event.
+
+The default, return-to = table, is our modelling choice. If a route has changed since the event was
+sent, it can drop an event that the report stores. Rerouting is our fix, and in no paper.
 """
 
 from __future__ import annotations

@@ -71,7 +71,7 @@ def test_a_failing_hunt_has_one_row_for_what_is_not_violated():
     result = hunt(protocol="mft-pubsub", first=True)
     assert str(result).count("not violated") == 1
     assert "expected:" not in str(result)
-    assert result.findings[0].cause_sentence().endswith("passes with `--reading hop-test=home`")
+    assert result.findings[0].cause_sentence().endswith("`--reading hop-test=home` (our fix)")
     assert result.to_json()["findings"][0]["cause"] == "removed by hop-test=home"
 
 

@@ -42,6 +42,15 @@ def test_list_output_fits_80_columns_without_wrapping_names(terminal, topic):
     assert {row["name"] for row in lists.LISTS[topic]()} <= {*output.split()}
 
 
+def test_list_of_readings_shows_the_kind_of_each_value(terminal):
+    output = roamcheck("list", "readings").stdout
+    assert max(map(len, output.splitlines())) <= 80
+    assert "values: table (choice), original (literal)" in output
+    assert "fix: our change to the published protocol" in output
+    row = next(row for row in lists.reading_rows() if row["name"] == "on-return")
+    assert (row["values"], row["kinds"]["reroute"]) == (["queue", "reroute"], "fix")
+
+
 @pytest.mark.parametrize("command", ["list properties", "check child-above-parent --world both"])
 def test_piped_output_has_no_trailing_spaces(command, tmp_path):
     output = roamcheck(*command.split(), cwd=tmp_path).stdout

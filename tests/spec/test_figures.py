@@ -30,6 +30,11 @@ def test_message_diagram_from_the_paper_replays_as_a_complete_execution(figure, 
     assert model.quiescent(state)  # every message sent was one of the figure's
 
 
+def test_our_amended_protocol_contradicts_figure_4():
+    with pytest.raises(AssertionError, match="'b3', 'b2', Bmig"):
+        follow("figure-4", readings="amended")
+
+
 @pytest.mark.parametrize("figure", FIGURES)
 def test_initial_state_of_each_paper_figure_has_correct_routes_and_hop_counts(figure):
     model, _, _ = follow(figure)

@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.protocols import PROTOCOLS
-from roamcheck.spec.readings import AMENDED, NAMED_SETS, PRINTED, READINGS, ReadingError, Readings
+from roamcheck.spec.readings import (
+    ALL_READINGS,
+    AMENDED,
+    NAMED_SETS,
+    PRINTED,
+    READINGS,
+    Kind,
+    ReadingError,
+    Readings,
+)
 from support.ideal_world import ideal_config
 
 TABLE = """
@@ -93,3 +104,14 @@ def test_overriding_one_pseudocode_interpretation_leaves_the_others_unchanged() 
         name for name, value in changed.as_dict().items() if value != PRINTED.as_dict()[name]
     } == {"hop-test"}
     assert Readings() == PRINTED
+
+
+def test_each_value_has_one_kind_and_no_default_is_a_fix() -> None:
+    for reading in ALL_READINGS:
+        assert len(reading.kinds) in (0, len(reading.values)), reading.name
+        assert reading.kind(reading.printed) not in (Kind.FIX, Kind.FEATURE), reading.name
+
+
+def test_amended_has_two_readings_of_the_papers_and_eight_fixes() -> None:
+    kinds = Counter(r.kind(r.amended) for r in READINGS if r.amended and not r.only)
+    assert kinds == {Kind.LITERAL: 1, Kind.FAIR: 1, Kind.FIX: 8}

@@ -107,6 +107,11 @@ class Investigation:
         """Return the hops from a node to the subject's subscriber, at the end of the trace."""
         return 0
 
+    @cached_property
+    def known_drops(self) -> dict[tuple[int, str], str]:
+        """The drops of the subject that words explain better than code does, by (step, node)."""
+        return {}
+
     def leading_clues(self) -> Iterator[Clue]:
         """Yield the clues that come before all others."""
         return iter(())
@@ -202,6 +207,8 @@ class Investigation:
 
     def inaction(self, number: int, node: str) -> list[Statement]:
         """Return the statements that best tell why a node has not acted in a step."""
+        if (number, node) in self.known_drops:
+            return []
         return self.deciding_statements(self.record(number, node).statements)
 
     def deciding_statements(self, statements: Sequence[Statement]) -> list[Statement]:

@@ -45,7 +45,7 @@ _DISPLAY_TEXTS = {
 _HEADING_PHRASES = {
     "), readings printed but ": "), the pseudocode as printed, except for ",
     "), readings printed": "), the pseudocode as printed",
-    "), readings amended": "), the pseudocode with amended readings",
+    "), readings amended": "), with our fixes (amended is our protocol)",
     "up to as many subscribers": "no more subscribers than brokers",
     "events on a failed link return ": "events on a failed link go back to their sender ",
     "named after a neighbour never fires early": (
@@ -64,6 +64,7 @@ _REPAIR = re.compile(r"(protocol )?mft-pubsub-r[ +]")
 _REPAIR_PHRASES = {
     "), readings printed but ": "), with the default readings, except for ",
     "), readings printed": "), with the default readings",
+    "), readings amended": "), with the amended readings",
 }
 MAX_CYCLE_LENGTH = 64
 

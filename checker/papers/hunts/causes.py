@@ -1,10 +1,10 @@
 """Name the cause of a failing random run, so that thousands of failures fall into a few groups.
 
 The run has already been shrunk to a small scenario. For a published protocol, we look for a minimal
-set of corrections to the papers' pseudocode (*amended readings*) that removes the failure. That set
-is the cause. It is not enough that the same run passes with a correction: one more message shifts
-the schedule, and may hide a race without fixing it. So the scenario is searched for any schedule
-that still fails.
+set of changes that removes the failure. That set is the cause. The changes come from our protocol
+"amended", so most are our fixes and not readings of a paper. It is not enough that the same run
+passes with a change: one more message shifts the schedule, and may hide a race without fixing it.
+So the scenario is searched for any schedule that still fails.
 
 Other failures are grouped by the kinds of move that they need, such as a client's move or a crash.
 """
@@ -107,7 +107,7 @@ def amendments(system: ScenarioSystem) -> dict[str, str]:
 
 
 def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
-    """Return a minimal set of amended readings that removes the failure, or {} if none is found."""
+    """Return a minimal set of `amendments` that removes the failure, or {} if none is found."""
 
     def removes(values: Mapping[str, str]) -> bool:
         check_interrupt()

@@ -20,6 +20,7 @@ from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
 from roamcheck.checker.hunts.long_bursts import LENGTH, Threshold, find_threshold
 from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished
+from roamcheck.checker.papers.presenter.labels import changes_sentence
 from roamcheck.checker.papers.provenance import found_with
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.support.facts import Fact
@@ -97,6 +98,10 @@ class SeedFinding(Finding):
         if self.base is None:
             return self.shrinkage()
         return f"{self.shrinkage()}, where {self.scenario.protocol} {BASE_OUTCOMES[self.base]}"
+
+    def cause_sentence(self) -> str:
+        settings = [f"{name}={value}" for name, value in self.cause.readings]
+        return changes_sentence(settings) if settings else super().cause_sentence()
 
     def facts(self) -> list[str]:
         facts: list[str] = []

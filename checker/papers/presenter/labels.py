@@ -6,13 +6,14 @@ pseudocode in the papers.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from roamcheck.checker.hunts.cause_wording import TOPICS
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.support.text import plural
 from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY
-from roamcheck.spec.readings import NAMED_SETS, PRINTED, named_set
+from roamcheck.spec.readings import NAMED_SETS, PRINTED, READINGS, Kind, named_set
 
 NOTICES: dict[str | None, str] = {
     "together": "both ends detect a disconnect at once",
@@ -35,8 +36,28 @@ def readings_label(config: ScenarioConfig) -> str:
     return next((name for name, values in sets.items() if values == config.readings), "mixed")
 
 
+def changes_sentence(settings: Sequence[str]) -> str:
+    """Word the cause of a failure that these settings remove, such as ["hop-test=home"].
+
+    The sentence says which of the faulty rules, and which of the remedies, are ours.
+    """
+    values = dict(setting.split("=") for setting in settings)
+    changed = [reading for reading in READINGS if reading.name in values]
+    topics = " and ".join(
+        ("our " if r.kind(r.printed) is Kind.CHOICE else "the paper's ")
+        + TOPICS.get(r.name, f"{r.name} rule")
+        for r in changed
+    )
+    options = " ".join(f"--reading {setting}" for setting in settings)
+    sentence = f"{topics}; this run passes with `{options}`"
+    fixes = [r.name for r in changed if r.kind(values[r.name]) is Kind.FIX]
+    if not fixes:
+        return sentence
+    return f"{sentence} (our fix{'' if len(fixes) == len(values) else ': ' + ', '.join(fixes)})"
+
+
 def readings_text(config: ScenarioConfig) -> str:
-    """Describe the readings by their preset's name, or by how they differ from the paper."""
+    """Describe the readings by their preset's name, or by how they differ from the default."""
     label = readings_label(config)
     if label != "mixed":
         return label

@@ -19,7 +19,10 @@ from roamcheck.spec.readings import REPAIRED
 
 MAX_NAMED = 3
 BETWEEN_PHRASES = re.compile(r"; (?![^()]*\))")  # a semicolon outside parentheses
-READINGS = {"amended": "with amended readings", "file": "as each scenario reads it"}
+READINGS = {
+    "amended": "with our fixes (amended is our protocol)",
+    "file": "as each scenario reads it",
+}
 
 
 def some_of(names: Sequence[str]) -> str:

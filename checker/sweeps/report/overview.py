@@ -286,6 +286,8 @@ def shared_settings(summary: CheckSummary) -> str:
 def setting_text(name: str, value: str) -> str:
     if (name, value) == ("readings", "file"):
         return "the scenario's own readings"
+    if (name, value) == ("readings", "amended"):
+        return "readings amended (our protocol)"
     return f"{name.replace('_', '-')} {value}"
 
 

@@ -69,7 +69,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
     default=",".join(PROTOCOLS),
     show_default=True,
     help="Protocols or variants (FILE.py), each optionally followed by a space and a set of"
-    " readings.",
+    " readings. With amended, it is our protocol.",
 )
 @click.option(
     "--seeds",

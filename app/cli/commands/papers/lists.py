@@ -18,6 +18,14 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS, ALL_READINGS
 
 HEADINGS = {"asked in": "kind", "says": "description", "in exit code": "required"}  # by JSON key
+KINDS_LEGEND = """
+The first value is the default. The set "amended" is our protocol.
+literal: what a paper prints
+fair: another meaning that its text supports
+fix: our change to the published protocol
+feature: an optional ability
+choice: our modelling choice, where the papers give no rule
+repair: a part of our repair, mft-pubsub-r"""
 
 
 @click.command("list", epilog="Example: roamcheck list readings --json -")
@@ -40,11 +48,22 @@ def list_command(what: str, json_to: str | None) -> None:
         sys.exit(refuse(error))
     if not lines.quiet:
         rows = [row for row in rows if row["name"] not in ABLATIONS]  # deprecated: JSON only
+        if what == "readings":
+            rows = [*map(with_kinds_in_values, rows)]
         columns = list(rows[0])
         report.table(
             [HEADINGS.get(column, column) for column in columns],
             [[cell_text(row[column]) for column in columns] for row in rows],
         )
+        if what == "readings":
+            report.prose(KINDS_LEGEND)
+
+
+def with_kinds_in_values(row: dict[str, Any]) -> dict[str, Any]:
+    """Return a reading's row with each kind beside its value, since another column does not fit."""
+    shown = row | {"values": [f"{value} ({kind})" for value, kind in row["kinds"].items()]}
+    del shown["kinds"]
+    return shown
 
 
 def cell_text(value: Any) -> str:
@@ -79,8 +98,8 @@ def property_rows() -> list[dict[str, Any]]:
 def reading_rows() -> list[dict[str, Any]]:
     """Return a row per reading, which is a choice of how to interpret an ambiguous paper passage.
 
-    The first of "values" follows the paper as printed. "amended" is the value for `--readings
-    amended`.
+    The first of "values" is the default, and "kinds" maps each value to its `Kind`. "amended" is
+    the value in our own protocol, `--readings amended`.
     """
     return [
         {
@@ -89,6 +108,7 @@ def reading_rows() -> list[dict[str, Any]]:
             "amended": r.amended or r.printed,
             "question": r.question,
             "source": r.source,
+            "kinds": {value: r.kind(value).value for value in r.values},
         }
         for r in ALL_READINGS
     ]

@@ -83,7 +83,7 @@ class ProveOptions(TypedDict):
     default="printed",
     show_default=True,
     metavar="SET",
-    help="A named set of readings: printed, amended.",
+    help="A named set: printed, or amended (our protocol).",
 )
 @click.option(
     "--reading",

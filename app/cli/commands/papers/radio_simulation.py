@@ -136,8 +136,7 @@ def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
 def inapplicable_readings(protocol: str) -> dict[str, str]:
     """Return the default value of each reading that does not apply to `protocol`.
 
-    A reading is a choice of how to interpret an ambiguous passage in the papers. The default
-    follows the text as printed.
+    A reading is a choice of how to interpret an ambiguous passage in the papers.
     """
     return {r.name: r.printed for r in READINGS if not r.applies_to(protocol, by_messages=True)}
 
@@ -155,8 +154,8 @@ def parse_readings(protocol: str, label: str, overrides: Mapping[str, str]) -> R
     """Return the named set of readings with `overrides` applied. Raises ValueError.
 
     A reading is an interpretation of an ambiguous passage in the papers. `label` names the set; the
-    default, "printed", follows the text as published. Protocols and readings that the radio
-    simulation cannot run are refused.
+    default, "printed", has no fix of ours, and "amended" is our protocol. Protocols and readings
+    that the radio simulation cannot run are refused.
     """
     if protocol not in PROTOCOLS:
         choices = ", ".join([*PROTOCOLS, "aodv"])

@@ -46,7 +46,7 @@ class Reading:
     # Whether traces leave this reading out while it has its default ("printed") value. Set for
     # readings added after the trace format was fixed.
     omit_if_printed: bool = False
-    # The kind of each value, in order. If empty, the first is literal and the others are our fixes.
+    # The kind of each value, in order. If empty, the first is literal and the second is our fix.
     kinds: tuple[Kind, ...] = ()
 
     @property
@@ -56,10 +56,8 @@ class Reading:
 
     def kind(self, value: str) -> Kind:
         """Return whether `value` is the papers' text, a fair reading of it, or our own."""
-        index = self.values.index(value)
-        if self.kinds:
-            return self.kinds[index]
-        return Kind.FIX if index else Kind.LITERAL
+        kinds = self.kinds or (Kind.LITERAL, Kind.FIX)
+        return kinds[self.values.index(value)]
 
     def applies_to(self, protocol: str | None, by_messages: bool) -> bool:
         """Return whether this reading concerns `protocol`, or any protocol if that is None.

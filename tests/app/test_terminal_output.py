@@ -46,7 +46,7 @@ def test_list_of_readings_shows_the_kind_of_each_value(terminal):
     output = roamcheck("list", "readings").stdout
     assert max(map(len, output.splitlines())) <= 80
     assert "values: table (choice), original (literal)" in output
-    assert "fix: our change to the published protocol" in output
+    assert "Ours: fix, feature, choice" in output
     row = next(row for row in lists.reading_rows() if row["name"] == "on-return")
     assert (row["values"], row["kinds"]["reroute"]) == (["queue", "reroute"], "fix")
 

@@ -41,7 +41,7 @@ def changes_sentence(settings: Sequence[str]) -> str:
 
     The sentence says which of the faulty rules, and which of the remedies, are ours.
     """
-    values = dict(setting.split("=") for setting in settings)
+    values = dict(setting.partition("=")[::2] for setting in settings)
     changed = [reading for reading in READINGS if reading.name in values]
     topics = " and ".join(
         ("our " if r.kind(r.printed) is Kind.CHOICE else "the paper's ")
@@ -49,11 +49,9 @@ def changes_sentence(settings: Sequence[str]) -> str:
         for r in changed
     )
     options = " ".join(f"--reading {setting}" for setting in settings)
-    sentence = f"{topics}; this run passes with `{options}`"
     fixes = [r.name for r in changed if r.kind(values[r.name]) is Kind.FIX]
-    if not fixes:
-        return sentence
-    return f"{sentence} (our fix{'' if len(fixes) == len(values) else ': ' + ', '.join(fixes)})"
+    ours = " (our fix)" if len(fixes) == len(values) else f" (our fix: {', '.join(fixes)})"
+    return f"{topics}; this run passes with `{options}`{ours if fixes else ''}"
 
 
 def readings_text(config: ScenarioConfig) -> str:

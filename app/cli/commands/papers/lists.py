@@ -18,14 +18,9 @@ from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.readings import ABLATIONS, ALL_READINGS
 
 HEADINGS = {"asked in": "kind", "says": "description", "in exit code": "required"}  # by JSON key
-KINDS_LEGEND = """
-The first value is the default. The set "amended" is our protocol.
-literal: what a paper prints
-fair: another meaning that its text supports
-fix: our change to the published protocol
-feature: an optional ability
-choice: our modelling choice, where the papers give no rule
-repair: a part of our repair, mft-pubsub-r"""
+KINDS_LEGEND = """\nThe first value is the default. The set "amended" is our protocol.
+From the papers: literal (what they print), fair (a meaning that they support).
+Ours: fix, feature, choice (where they give no rule), repair (of mft-pubsub-r)."""
 
 
 @click.command("list", epilog="Example: roamcheck list readings --json -")
@@ -48,8 +43,8 @@ def list_command(what: str, json_to: str | None) -> None:
         sys.exit(refuse(error))
     if not lines.quiet:
         rows = [row for row in rows if row["name"] not in ABLATIONS]  # deprecated: JSON only
-        if what == "readings":
-            rows = [*map(with_kinds_in_values, rows)]
+        for row in rows if what == "readings" else ():  # show each kind beside its value
+            row["values"] = [f"{value} ({kind})" for value, kind in row.pop("kinds").items()]
         columns = list(rows[0])
         report.table(
             [HEADINGS.get(column, column) for column in columns],
@@ -57,13 +52,6 @@ def list_command(what: str, json_to: str | None) -> None:
         )
         if what == "readings":
             report.prose(KINDS_LEGEND)
-
-
-def with_kinds_in_values(row: dict[str, Any]) -> dict[str, Any]:
-    """Return a reading's row with each kind beside its value, since another column does not fit."""
-    shown = row | {"values": [f"{value} ({kind})" for value, kind in row["kinds"].items()]}
-    del shown["kinds"]
-    return shown
 
 
 def cell_text(value: Any) -> str:

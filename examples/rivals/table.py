@@ -30,12 +30,29 @@ def row(protocol):
     return model
 
 
+def no_drop(judge, net):
+    """An owed event that never arrives is still stored, in a broker's queue or replay history."""
+    brokers = [node.own for node in net.nodes.values() if isinstance(node, pubsub.Broker)]
+    stored = set()
+    for broker in brokers:
+        stored |= {(s, event) for s, queue in broker.queues for event in queue}
+        stored |= {(h.subscriber, sent.event) for h in broker.histories for sent in h.sent}
+    return all((s, event) in stored for s in judge.served for event in judge.owed[s])
+
+
+def published(name, **readings):
+    """Return the row of a paper's protocol. It stores every returned event, as TR19 §5 says."""
+    return row(pubsub.bundled(name, return_to="original", when_quiescent=[no_drop], **readings))
+
+
 like_jedi = row(jedi.jedi)
 like_siena = row(siena.siena)
 like_rebeca = row(rebeca.rebeca)
 mqtt_qos1 = row(mqtt.qos1)
 mqtt_qos2 = row(mqtt.qos2)
-phoenix = row(pubsub.bundled("phoenix"))
-mft_pubsub = row(pubsub.bundled("mft-pubsub"))
+phoenix = published("phoenix", replay="since-timestamp")
+simplified = published("phoenix")
+mft_pubsub = published("mft-pubsub", hop_test="listed")
+resending = published("mft-pubsub", hop_test="listed", on_return="reroute")
 repaired = row(pubsub.bundled("mft-pubsub-r"))
 ordered_repair = row(ordered.ordered)

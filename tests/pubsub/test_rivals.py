@@ -1,5 +1,7 @@
 """Small cases of examples/rivals/ have the verdicts that docs/findings/rivals.md states."""
 
+import json
+import re
 from pathlib import Path
 
 import pytest
@@ -8,6 +10,22 @@ from support.commands import roamcheck
 
 RIVALS = Path(__file__).parents[2] / "examples" / "rivals"
 EARLY_MOVE = "brokers=2 moves=1 overlap=2 topics=a"
+PAGE = (RIVALS.parents[1] / "docs" / "findings" / "rivals.md").read_text(encoding="utf-8")
+CASES = ("announced", "silent", "overlapping", "migration", "partition")
+PAPERS_ROWS = {
+    "phoenix": "Phoenix",
+    "simplified": "Phoenix, as TR19 simplifies it",
+    "mft_pubsub": "MFT-PubSub",
+    "resending": "MFT-PubSub with our resending",
+}
+# No cell of these rows says "dropped", so each also shows that `no_drop` holds.
+WORDS = {
+    "no_drop": "dropped",
+    "no_loss": "stored",
+    "no_duplicate": "duplicated",
+    "in_order": "reordered",
+    "service_resumes": "stalls",
+}
 
 
 def check(model, settings, *options, cwd):
@@ -40,3 +58,33 @@ def test_a_rival_fails_as_documented(model, settings, violated, tmp_path):
 )
 def test_a_rival_passes_as_documented(model, settings, tmp_path):
     assert check(model, settings, "--strict", cwd=tmp_path).returncode == 0
+
+
+def cells_of_the_papers_rows():
+    for model, title in PAPERS_ROWS.items():
+        (row,) = re.findall(rf"^\| {title} \| (.*) \|$", PAGE, re.MULTILINE)
+        for case, cell in zip(CASES, row.split(" | "), strict=True):
+            if cell != "n/a":
+                marks = () if case == "migration" else pytest.mark.slow
+                yield pytest.param(model, case, cell, marks=marks, id=f"{model}-{case}")
+
+
+def failures(model, settings, cwd):
+    verdicts = json.loads(check(model, settings, "--json", "-", cwd=cwd).stdout)["properties"]
+    assert {verdicts[name]["verdict"] for name in WORDS} <= {"holds", "violated"}
+    return [word for name, word in WORDS.items() if verdicts[name]["verdict"] == "violated"]
+
+
+@pytest.mark.parametrize(("model", "case", "cell"), [*cells_of_the_papers_rows()])
+def test_a_papers_protocol_has_the_cell_of_the_table(model, case, cell, tmp_path):
+    assert failures(f"table.py:{model}", f"case={case}", tmp_path) == cell.split(", ")
+
+
+def test_our_default_for_a_returned_event_can_drop_it(tmp_path):
+    model = tmp_path / "default.py"
+    model.write_text(
+        f"import sys; sys.path.insert(0, {str(RIVALS)!r})\n"
+        "from table import no_drop, pubsub\n"
+        "default = pubsub.bundled('mft-pubsub', hop_test='listed', when_quiescent=[no_drop])\n"
+    )
+    assert "dropped" in failures(f"{model}:default", "brokers=2 moves=1 events=1", tmp_path)

@@ -47,10 +47,8 @@ FAILURES = {
     ),
     "draft-04": Failure("classes/aodvv2.py", "loop_free", "--nodes 3 --moves 2"),
     "draft-11": Failure("published/aodvv2_11.py", "loop_free", "--nodes 4 --moves 2"),
-    # Only a hunt with a time limit also searches small graphs exhaustively.
-    "chord": Failure(
-        "published/chord.py", "one_ordered_ring", "--nodes 3", hunt="--nodes 3-5 --seconds 30"
-    ),
+    # No hunt has `--seconds`, which would add an exhaustive search to its random runs.
+    "chord": Failure("published/chord.py", "one_ordered_ring", "--nodes 3"),
 }
 
 

@@ -14,7 +14,10 @@ from support.commands import roamcheck
 from support.tables import sample
 
 CHEAP = [(name, "check") for name in ("no-route", "detour", "draft-04", "chord")]
-MISSED = [("unknown-number", "check"), ("self-entry", "hunt"), ("self-entry-cause", "hunt")]
+MISSED = [
+    ("unknown-number", "check"),
+    *((name, "hunt") for name in ("self-entry", "self-entry-cause", "chord")),
+]
 COSTLY = [
     (name, command)
     for name, failure in FAILURES.items()
@@ -28,6 +31,11 @@ def test_the_page_has_the_options_of_each_check():
     for failure in FAILURES.values():
         _, model = failure.model.split("/")
         assert not failure.check or f"| `{model}` | `{failure.check}` |" in page
+
+
+@pytest.mark.slow
+def test_a_hunt_with_a_time_limit_finds_chords_failure():
+    assert find(FAILURES["chord"]._replace(hunt="--nodes 3-5 --seconds 30"), "hunt")
 
 
 @pytest.mark.parametrize(("name", "command"), CHEAP)

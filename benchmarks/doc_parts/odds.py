@@ -10,6 +10,7 @@ SHARED = f"--property delivered --client-links instant --world both --loss {','.
 ROWS = (  # the protocol in words, the radio, and the options that select the protocol
     ("printed", "silent", "--protocol mft-pubsub"),
     ("printed", "detected", "--protocol mft-pubsub"),
+    ("printed, resending", "detected", "--protocol mft-pubsub --reading on-return=reroute"),
     ("repaired", "silent", "--protocol mft-pubsub-r"),
     ("repaired", "detected", "--protocol mft-pubsub-r"),
     ("repaired, acknowledged", "silent", "--protocol mft-pubsub-r --reading acknowledged-links=on"),

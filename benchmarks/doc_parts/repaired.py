@@ -1,11 +1,11 @@
-"""Tables that compare the repaired protocol with the published one."""
+"""Tables that compare the repaired protocol with the published one, and with our `amended`."""
 
 from .tables import Record, load_results, table
 
 VARIANTS = {  # "protocol:readings" → column title
     "mft-pubsub-r:printed": "`mft-pubsub-r`",
-    "mft-pubsub:printed": "printed",
-    "mft-pubsub:amended": "amended",
+    "mft-pubsub:printed": "pseudocode",
+    "mft-pubsub:amended": "our `amended`",
 }
 FIGURES = {"figure-1a": "Figure 3", "figure-1b": "Figure 4"}
 COST_TOLERANCE = 0.05  # mean message counts that differ by less count as equal
@@ -60,6 +60,6 @@ def cost_table() -> str:
         above_amended += repaired > amended + COST_TOLERANCE
     return (
         f"{table(['messages / items / bytes', *VARIANTS.values()], rows, 1)}\n\n"
-        f"`mft-pubsub-r` sends more control messages than the printed protocol in {above_printed}"
-        f" scenarios, and more than the amended one in {above_amended}."
+        f"`mft-pubsub-r` sends more control messages than the pseudocode in {above_printed}"
+        f" scenarios, and more than our `amended` in {above_amended}."
     )

@@ -1,26 +1,36 @@
 """Draw the README's pictures in docs/pictures/ from real runs. It needs Chromium.
 
-The curve comes from the first sweep of docs/guides/loss.md, which takes about ten minutes. A folder
-that already has those runs is only read.
+The curves come from the first three sweeps of docs/guides/loss.md. A folder that already has those
+sweeps is only read.
 """
 
 from __future__ import annotations
 
 import argparse
+import json
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from matplotlib.figure import Figure
 from playwright.sync_api import sync_playwright
+
+from roamcheck.app.pages.exhibits import write_figures
 
 ROOT = Path(__file__).resolve().parent.parent
 PICTURES = ROOT / "docs" / "pictures"
-SWEEP = (
-    "sweep --brokers 8 --loss 0,5%,20% --seeds 1000 --radio detected --protocol mft-pubsub"
-    " --protocol mft-pubsub-r --reading acknowledged-links=off,on"
-)
+SWEEP = "sweep --brokers 8 --loss 0,5%,20% --seeds 300 --radio detected --protocol mft-pubsub"
+# Each sweep's own options, and the names of its curves.
+SWEEPS = {
+    "printed.d": ("--reading hop-test=message,listed", ["MFT-PubSub's pseudocode", "its prose"]),
+    "resent.d": (
+        "--protocol mft-pubsub-r --reading on-return=reroute",
+        ["the pseudocode with resending", "the repair"],
+    ),
+    "amended.d": ("--readings amended", ["amended, our protocol"]),
+}
 
 
 def roamcheck(*words: str | Path, cwd: Path, expected: int = 0) -> bytes:
@@ -44,20 +54,48 @@ def draw_counterexample(scratch: Path) -> None:
         tab.screenshot(path=PICTURES / "counterexample.png")
 
 
-def draw_curve(runs: Path, scratch: Path) -> None:
-    if not runs.exists():
-        roamcheck(*SWEEP.split(), "--out", runs, cwd=scratch)
-    roamcheck("report", runs, "--master", "none", "--figures", "figures", cwd=scratch)
-    shutil.copyfile(scratch / "figures" / "delivery.svg", PICTURES / "delivery.svg")
+def measured_curves(runs: Path, scratch: Path) -> dict[str, list[dict]]:
+    """Return the cells of each curve by its name, and make the sweeps that are missing."""
+    curves = {}
+    for folder, (options, names) in SWEEPS.items():
+        if not (runs / folder).exists():
+            roamcheck(*SWEEP.split(), *options.split(), "--out", runs / folder, cwd=scratch)
+        report = roamcheck("report", runs / folder, "--master=none", "--json=-", cwd=scratch)
+        summary = json.loads(report)
+        for label, name in zip(summary["asked"]["labels"], names, strict=True):
+            curves[name] = [cell for cell in summary["cells"] if cell["label"] == label]
+    return curves
+
+
+def plot_curves(curves: dict[str, list[dict]]) -> Figure:
+    figure = Figure(figsize=(8, 3.4), layout="constrained")
+    delivered, converged = figure.subplots(1, 2, sharey=True)
+    for (name, cells), marker in zip(curves.items(), "os^Dv", strict=True):
+        rates = [100 * cell["loss"] for cell in cells]
+        style = {"marker": marker, "fillstyle": "none"}
+        delivered.plot(rates, [100 * c["overall"]["ratio"] for c in cells], label=name, **style)
+        converged.plot(rates, [100 * c["converged"] / c["runs"] for c in cells], **style)
+    delivered.set(ylabel="events delivered (%)", ylim=(0, 104))
+    converged.set(ylabel="runs with correct routes (%)")
+    for axes in (delivered, converged):
+        axes.set(xlabel="detected loss on each link (%)", xticks=rates)
+        axes.grid(alpha=0.3)
+    figure.legend(loc="outside lower center", ncols=3, frameon=False)
+    return figure
+
+
+def draw_curves(runs: Path, scratch: Path) -> None:
+    curves = measured_curves(runs, scratch)
+    write_figures(PICTURES, {"delivery": lambda: plot_curves(curves)}, ["svg"])
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("runs", nargs="?", type=Path, default=ROOT / "build" / "detected.d")
+    parser.add_argument("runs", nargs="?", type=Path, default=ROOT / "build" / "loss")
     runs = parser.parse_args().runs.resolve()
     with TemporaryDirectory() as scratch:
         draw_counterexample(Path(scratch))
-        draw_curve(runs, Path(scratch))
+        draw_curves(runs, Path(scratch))
 
 
 if __name__ == "__main__":

@@ -53,8 +53,6 @@ TOPICS = {
 
 def cause_sentence(stored: str, name: str, is_suspected: bool) -> str:
     """Reword the `Cause.text` of a failure of the property `name`."""
-    if stored.startswith(REMOVED_BY):
-        return readings_sentence(stored.removeprefix(REMOVED_BY).split(" and "))
     if stored.endswith(WITHOUT_MOVES):
         subject = stored.removesuffix(WITHOUT_MOVES)
         occasion = WITHOUT_MOVES
@@ -69,10 +67,3 @@ def cause_sentence(stored: str, name: str, is_suspected: bool) -> str:
         # begins with "a handler raises".
         return f"a handler raises {subject.removeprefix('a handler raises ')}{occasion}"
     return f"{subject} {'may be' if is_suspected else 'is'} violated{occasion}"
-
-
-def readings_sentence(settings: list[str]) -> str:
-    names = (setting.partition("=")[0] for setting in settings)
-    topics = " and its ".join(TOPICS.get(name, f"{name} rule") for name in names)
-    options = " ".join(f"--reading {setting}" for setting in settings)
-    return f"the paper's {topics}; this run passes with `{options}`"

@@ -59,7 +59,7 @@ Runs = list[tuple[RunRecord, ValidationResult]]
 @click.command(epilog="Example: roamcheck run broker-migration-publish --times 20 --logs runs.d")
 @click.argument("name", metavar="MODEL")
 @click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
-@click.option("--readings", metavar="SET", help="A named set of readings.")
+@click.option("--readings", metavar="SET", help="A named set: printed, or amended (our protocol).")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
 @click.option("--mutant", metavar="NAME[@NODE]", help="Inject a bug into all nodes, or one.")
 @set_option

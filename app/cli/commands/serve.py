@@ -66,7 +66,7 @@ MODEL_OPTIONS = ("protocol", "readings", "reading", "mutant", "given", "stubs", 
     help='Where each node listens, in TOML: b1 = "10.0.0.1:7001".',
 )  # fmt: skip
 @click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
-@click.option("--readings", metavar="SET", help="A named set of readings.")
+@click.option("--readings", metavar="SET", help="A named set: printed, or amended (our protocol).")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
 @click.option("--mutant", metavar="NAME", help="Inject a bug (see `roamcheck list mutants`).")
 @set_option

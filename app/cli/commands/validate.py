@@ -29,7 +29,7 @@ from roamcheck.nodes.errors import RoamcheckError
     help="The model (default: the one that `run` saved with the logs).",
 )
 @click.option("--protocol", metavar="NAME", help="Validate against another protocol.")
-@click.option("--readings", metavar="SET", help="A named set of readings.")
+@click.option("--readings", metavar="SET", help="A named set: printed, or amended (our protocol).")
 @click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
 @set_option
 @click.option("--tell", is_flag=True, help="Print the run, step by step.")

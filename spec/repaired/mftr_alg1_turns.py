@@ -9,12 +9,17 @@ s is the broker that it is attached to, and A(s) the sequence number with which 
 holds the attached subscribers, and N the neighbours that have completed a handshake. The joiner of
 a link opened it, and the host accepted it.
 
+Broker i knows s once P(s) is set: to a neighbour, to s itself, or to `lost`. Until then, T(s) = 0,
+A(s) = 1, and s has no filters. P(s) is up if it is an attached client or a neighbour, even one
+outside N. At the start, N holds all neighbours, the child is the joiner of each link, and A(s) = 1.
+In all four algorithms, loops and sends to a set go in the order of the names.
+
      1  turn(s, z, t):  -- s is reached through z from now on; it attached with message t
      2    if P(s) = z: flush(s); return
      3    if P(s) = s and s ∈ C_i and t ≤ A(s):        -- home: i knows of nothing newer
-     4        send TURN({(s, A(s))}) to z; return
-     5    y := P(s); P(s) := z; if z = s: A(s) := t
-     6    if y ∈ N: send TURN({(s, t)}) to y           -- merged into one message per y
+     4        send TURN({(s, A(s))}) to z; return          -- merged, see below
+     5    y := P(s); P(s) := z; A(s) := t if z = s, else 1
+     6    if y ∈ N: send TURN({(s, t)}) to y           -- merged, see below
      7    flush(s)
      8  flush(s):
      9    if P(s) is up:
@@ -27,10 +32,14 @@ a link opened it, and the host accepted it.
     16    foreach (s, t) ∈ S known to i:
     17        turn(s, z, t)
     18  when the link to z goes down:                  -- z broker or client
+          remove z from N and C_i, and forget my role on that link
     19    foreach s with P(s) = z:
-    20        P(s) := lost
+    20        P(s) := lost; A(s) := 1
 
-In the code, P, T and A are `direction`, `number` and `arrival`. A PUB to a client lists no targets.
+All TURNs that one step sends to the same broker, in line 4 or 6, are merged into one message. That
+message takes the place of the first TURN among the step's messages.
+
+In the code, P, T and A are `direction`, `number` and `arrival`.
 
 A broker may detect late that s has left, so two brokers can both think that they are its home.
 Without t, each would refuse the other's TURN (line 3) until the old home detects the disconnect.

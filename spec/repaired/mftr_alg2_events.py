@@ -3,18 +3,20 @@ publisher's broker, and split at branches.
 
 MFTR is our repaired publish/subscribe protocol. A PUB message carries event e and the subscribers S
 that it is for. P(s) is the next hop for s, F(s) its filters, and Q(s) its queued events.
+A PUB to or from a client lists no subscribers.
 
     21  route(e, S):                                   -- one PUB per next hop
     22    foreach s in S:
-    23      if P(s) = lost: add e to Q(s)
+    23      if P(s) = lost or s is unknown: append e to Q(s)
     24      else add s to X(P(s))
-    25    foreach y:
+    25    foreach y with X(y) ≠ ∅:
     26      send PUB(e, X(y)) to y
     27  when receive PUB(e) from publisher:
     28    route(e, {s | ∃ f ∈ F(s): f(e)})
     29  when receive PUB(e, S) from z:
     30    route(e, S)
-    31  when PUB(e, S) is returned:
+    31  when PUB(e, S) is returned:                    -- after lines 18–20, if the link is down
+          if it was sent to a subscriber s: S := {s}
     32    route(e, S)
 """
 

@@ -6,45 +6,55 @@ changes. A broker with another version asks for all filters (BQUERY), and gets t
 sets a next hop, and a claim says that s is reached through the sender. N holds the neighbours, and
 the home of s is the broker that it is attached to.
 
-33  when receive MIG numbered t from s:
-34    send FILTERS(F(s)) to s
-35    turn(s, s, t)
-36  when receive SUB(f)/UNS(f) numbered t from s:
-37    turn(s, s, t)
-38    t0 := T(s)
-39    add/remove f
-40    T(s) := t
-41    send SUB/UNS(f, s, t, t0) to all N
-42  when receive SUB/UNS(f, s, t, t0) from z:
-43    if t0 = 0:
-44        claim(s, z)
-45    if t > T(s):
-46        if t0 ≠ T(s):
-47            send BQUERY(s, T(s)) to z
-48        else:
-49            add/remove f
-50            T(s) := t
-51            send it to N \\ {z}
-52            if home:
-53                send FILTERS(F(s)) to s
-54  when receive BSUB(s, F, t, c) from z:
-55    if c:
-56        claim(s, z)
-57    else if s is unknown:
-58        P(s) := lost
-59    if t > T(s):
-60        new := (T(s) = 0)
-61        F(s) := F
-62        T(s) := t
-63        send BSUB(s, F, t, claim = new) to N \\ {z}
-64        if home:
-65            send FILTERS(F) to s
-66  when receive BQUERY(s, t) from z:
-67    if T(s) > t:
-68        sendFilters(s, z, no claim)
-69  sendFilters(s, z, c):
-70    F := F(s); t := T(s)
-71    send BSUB(s, F, t, c) to z
+    33  when receive MIG numbered t from s:
+    34    send FILTERS(F(s)) to s
+    35    turn(s, s, t)
+    36  when receive SUB(f)/UNS(f) numbered t from s:
+    37    turn(s, s, t)
+    38    t0 := T(s)
+    39    add/remove f
+    40    T(s) := t
+    41    send SUB/UNS(f, s, t, t0) to all N
+    42  when receive SUB/UNS(f, s, t, t0) from z:
+    43    if t0 = 0:
+    44        claim(s, z)
+    45    if t > T(s):
+    46        if t0 ≠ T(s):
+    47            send BQUERY(s, T(s)) to z
+    48        else:
+    49            add/remove f
+    50            T(s) := t
+    51            send it to N \\ {z}
+    52            if home:
+    53                send FILTERS(F(s)) to s
+    54  when receive BSUB(s, F, t, c) from z:
+    55    if c:
+    56        claim(s, z)
+    57    else if s is unknown:
+    58        P(s) := lost
+    59    if t > T(s):
+    60        new := (T(s) = 0)
+    61        F(s) := F
+    62        T(s) := t
+    63        send BSUB(s, F, t, claim = new) to N \\ {z}
+    64        if home:
+    65            send FILTERS(F) to s
+    66  when receive BQUERY(s, t) from z:
+    67    if T(s) > t:
+    68        sendFilters(s, z, no claim)
+    69  sendFilters(s, z, c):
+    70    F := F(s); t := T(s)
+    71    send BSUB(s, F, t, c) to z
+
+A subscriber numbers its SUB, UNS and MIG messages 1, 2, 3 and so on. As in the papers, it sends a
+SUB for each of its filters when it first attaches, and MIG when it attaches again. It sends SUB or
+UNS when it adds or drops a filter while attached. Only the last rule below is new:
+
+    when receive FILTERS(X), while my filters are W:
+      foreach f in W \\ X: send SUB(f)
+      foreach f in X \\ W: send UNS(f)
+      if W = X = ∅ and I ever had a filter, even one that I never sent:
+          send UNS(f) for the first such filter by name
 """
 
 from __future__ import annotations

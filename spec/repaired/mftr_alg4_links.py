@@ -3,7 +3,8 @@
 MFTR is our repaired publish/subscribe protocol. The joiner opens a link and sends a BMIG message to
 the other end, the host. BMIG lists the subscribers that the joiner can reach (C) and cannot reach
 (O). P(s) is the next hop for subscriber s, and T(s) the version of its filters. A claim says that s
-is reached through the sender.
+is reached through the sender. To greet a broker is to add it to N, the neighbours that have
+completed a handshake, and to record my role on that link until it goes down. Nothing is sent.
 
     72  when I have opened a link to b_n:
     73    foreach s with T(s) > 0:

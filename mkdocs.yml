@@ -54,6 +54,7 @@ nav:
       - Variants: docs/reference/variant.md
       - Comparisons: docs/reference/compare.md
       - Scenario semantics: docs/semantics.md
+      - The TLA+ specification: spec/formal/README.md
       - The published bugs: docs/findings/protocols.md
       - The repair and its proof: docs/findings/repair.md
       - Rival protocols: docs/findings/rivals.md

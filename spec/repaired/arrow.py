@@ -49,7 +49,7 @@ def arrow(
 
     An arrow is one end's next hop pointing at the other, or a message in flight that will create
     such a hop. `forward` holds the messages from i to j, and `backward` those from j to i. The
-    check covers subscribers known to both ends, while both consider the link up.
+    check covers subscribers whose filters both ends have, while both consider the link up.
     """
     if j.me not in i.neighbours or i.me not in j.neighbours:
         return None

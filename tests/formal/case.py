@@ -1,0 +1,53 @@
+"""Name what both checkers are given: a scenario, a protocol, a world and readings."""
+
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+
+from formal.translator import translate
+from roamcheck import load
+
+HERE = Path(__file__).parent
+ROOT = HERE.parents[1]
+BUNDLED = ROOT / "model" / "scenarios"
+
+MODULAR, PUBLISHED, REPAIR = "modular", "mft-pubsub", "mft-pubsub-r"
+MODULES = {MODULAR: "Algorithms", PUBLISHED: "Algorithms", REPAIR: "Repair"}
+COMMON_PROPERTIES = (
+    *("one-next-hop", "no-duplicate", "no-phantom", "publisher-order"),
+    *("routing-converged", "no-routing-loop", "no-stranded-event", "delivered"),
+)
+# The properties of single states that both checkers have.
+PROPERTIES = {
+    MODULAR: COMMON_PROPERTIES,
+    PUBLISHED: (*COMMON_PROPERTIES, "timestamp-bound", "hop-count-exact"),
+    REPAIR: (*COMMON_PROPERTIES, "timestamp-bound", "arrow"),
+}
+
+
+@dataclass(frozen=True, order=True)
+class Case:
+    scenario: str  # a path, or the name of a file in ./scenarios or among the bundled ones
+    protocol: str
+    world: str
+    readings: tuple[tuple[str, str], ...] = ()
+
+    def __str__(self):
+        return " ".join([self.scenario, self.protocol, self.world, *map("=".join, self.readings)])
+
+    def data(self):
+        """Return the scenario as `tomllib` reads it."""
+        name = f"{self.scenario}.toml"
+        for path in (HERE / "scenarios" / name, BUNDLED / name):
+            if path.is_file():
+                return tomllib.loads(path.read_text(encoding="utf-8"))
+        return tomllib.loads(Path(self.scenario).read_text(encoding="utf-8"))
+
+    def record(self):
+        """Return the case in TLA+. Raises UnspecifiedError."""
+        return translate(self.data(), self.protocol, self.world, dict(self.readings))
+
+    def config(self):
+        """Return the case as roamcheck configures it."""
+        options = {"protocol": self.protocol, "world": self.world, "reading": dict(self.readings)}
+        return load(self.data(), **options).config

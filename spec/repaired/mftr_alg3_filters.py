@@ -4,7 +4,8 @@ MFTR is our repaired publish/subscribe protocol. F(s) holds the filters of subsc
 version, and P(s) the next hop for s. A SUB or UNS between brokers names the version t0 that it
 changes. A broker with another version asks for all filters (BQUERY), and gets them in BSUB. `turn`
 sets a next hop, and a claim says that s is reached through the sender. N holds the neighbours, and
-the home of s is the broker that it is attached to.
+the home of s is the broker that it is attached to: `home` means P(s) = s and s ∈ C_i. If T(s) = 0,
+the filters have not arrived. The papers' routing table is {(f, P(s), s) : f ∈ F(s)}.
 
     33  when receive MIG numbered t from s:
     34    send FILTERS(F(s)) to s

@@ -125,8 +125,8 @@ PROPERTIES: dict[str, PropertyInfo] = {
         PropertyInfo(
             "arrow",
             EVERY_STATE,
-            "for each link and subscriber known to both ends, exactly one next hop or in-flight "
-            "reversal crosses the link",
+            "for each link and subscriber whose filters both ends have, exactly one next hop or "
+            "in-flight reversal crosses the link",
             "MFTR",
             only="mft-pubsub-r",
         ),

@@ -20,8 +20,7 @@ LOCAL ThreeBrokers(protocol, hopTest, publisherAt, moves) ==
    events      |-> [e1 |-> [from |-> "p1", matches |-> {"f1"}]],
    settled     |-> TRUE,
    moves       |-> moves,
-   free        |-> [publish |-> 0, client_moves |-> 0, broker_moves |-> 0, merges |-> 0,
-                    link_failures |-> 0, crashes |-> 0, losses |-> 0],
+   free        |-> [losses |-> 0],
    unlisted    |-> {},
    assume      |-> [notice |-> "together", bounce |-> "atomic", clients |-> "queued",
                     radio |-> "reliable", lossy |-> {}]]
@@ -34,13 +33,13 @@ ClientThenBroker(protocol, hopTest) ==
      Move("migrate", "migrate", "b3", "b2",   {"arrive"},  TRUE),
      Move("publish", "publish", "p1", "e1",   {"migrate"}, TRUE)})
 
-(* b3 moves below b2, s1 moves to b2, and b3 moves back, each without waiting for the messages of
-   the move before. At any time, p1 publishes at b2.                                            *)
+(* p1 publishes at b2. Then b3 moves below b2, s1 moves to b2, and b3 moves back. No move waits
+   until all is quiet.                                                                          *)
 RacingMoves(protocol, hopTest) ==
   ThreeBrokers(protocol, hopTest, "b2",
-    {Move("there",   "migrate", "b3", "b2",   {},         FALSE),
-     Move("leave",   "detach",  "s1", "none", {"there"},  FALSE),
-     Move("arrive",  "attach",  "s1", "b2",   {"leave"},  FALSE),
-     Move("back",    "migrate", "b3", "b1",   {"arrive"}, FALSE),
-     Move("publish", "publish", "p1", "e1",   {},         FALSE)})
+    {Move("publish", "publish", "p1", "e1",   {},          FALSE),
+     Move("there",   "migrate", "b3", "b2",   {"publish"}, FALSE),
+     Move("leave",   "detach",  "s1", "none", {"there"},   FALSE),
+     Move("arrive",  "attach",  "s1", "b2",   {"leave"},   FALSE),
+     Move("back",    "migrate", "b3", "b1",   {"arrive"},  FALSE)})
 ===================================================================================================

@@ -1,9 +1,11 @@
 """Name what both checkers are given: a scenario, a protocol, a world and readings."""
 
+import re
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 
+from formal.drawing import random_scenario
 from formal.translator import translate
 from roamcheck import load
 
@@ -27,7 +29,7 @@ PROPERTIES = {
 
 @dataclass(frozen=True, order=True)
 class Case:
-    scenario: str  # a path, or the name of a file in ./scenarios or among the bundled ones
+    scenario: str  # a path, "random-" and a seed, or a name in ./scenarios or model/scenarios
     protocol: str
     world: str
     readings: tuple[tuple[str, str], ...] = ()
@@ -37,6 +39,8 @@ class Case:
 
     def data(self):
         """Return the scenario as `tomllib` reads it."""
+        if seed := re.fullmatch(r"random-(\d+)", self.scenario):
+            return random_scenario(int(seed[1]))
         name = f"{self.scenario}.toml"
         for path in (HERE / "scenarios" / name, BUNDLED / name):
             if path.is_file():
@@ -47,7 +51,7 @@ class Case:
         """Return the case in TLA+. Raises UnspecifiedError."""
         return translate(self.data(), self.protocol, self.world, dict(self.readings))
 
-    def config(self):
-        """Return the case as roamcheck configures it."""
+    def system(self):
+        """Return the case as roamcheck loads it."""
         options = {"protocol": self.protocol, "world": self.world, "reading": dict(self.readings)}
-        return load(self.data(), **options).config
+        return load(self.data(), **options)

@@ -150,7 +150,7 @@ def translate(scenario, protocol, world, readings):
         "settled": scenario.get("start", {}).get("subscriptions", "settled") == "settled",
         "moves": Set(listed_move(move, events) for move in moves),
         "unlisted": Set(e for e in events if all(move.get("event") != e for move in moves)),
-        "free": {"losses": 0} | scenario.get("free", {}),
+        "free": dict.fromkeys(sorted(BUDGETS), 0) | scenario.get("free", {}),
         "assume": {
             "notice": assume["notice"],
             "bounce": assume["bounce"],

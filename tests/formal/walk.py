@@ -25,7 +25,7 @@ class Explorer:
     """Executes a case with `fire`, which defines roamcheck's semantics."""
 
     def __init__(self, case, algorithms=None):
-        layout = case.config().layout(algorithms)
+        layout = case.system().config.layout(algorithms)
         self.names = layout.names
         self.model = build(layout, PROPERTIES[case.protocol])
         self.slot_view = cache(lambda name, value: View(roamcheck_view(name, value)))
@@ -69,9 +69,15 @@ def unequal_steps(before, steps, theirs):
     name = {view: step for step, view in steps}
     unmatched = [(f"only roamcheck has {name[view]}:", view) for view in ours - Counter(theirs)]
     unmatched += [("only TLC has a step:", view) for view in Counter(theirs) - ours]
+    # Mostly, both sides have the step, and a few of its effects differ. Show only those.
+    changes = [before ^ after for _, after in unmatched]
+    common = View.intersection(*changes) if len({*changes}) > 1 else View()
     lines = []
-    for heading, after in unmatched:
-        lines += [heading, *fact_lines("  -", before - after), *fact_lines("  +", after - before)]
+    for (heading, _), changed in zip(unmatched, changes, strict=True):
+        own = changed - common
+        lines += [heading, *fact_lines("  -", own & before), *fact_lines("  +", own - before)]
+    if common:
+        lines.append(f"{len(common)} other facts change alike in these steps")
     return lines
 
 

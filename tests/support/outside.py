@@ -17,13 +17,18 @@ INSTALLED_BY_CI = {
 }
 
 
+def skip_if_named(name):
+    """Skip the test if ROAMCHECK_SKIP names the tool."""
+    if name in os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split():
+        pytest.skip(f"ROAMCHECK_SKIP names {name}")
+
+
 def find_program(name):
     """Return the program's path, or end the test.
 
     If CI installs the program, the test fails without it, so that green means that all has run.
     """
-    if name in os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split():
-        pytest.skip(f"ROAMCHECK_SKIP names {name}")
+    skip_if_named(name)
     for command in INSTALLED_BY_CI.get(name, (name,)):
         if path := which(command):
             return path

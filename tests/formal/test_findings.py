@@ -1,0 +1,83 @@
+"""TLC alone finds each row of FINDINGS.md, and passes the repair. No handler of ours runs here."""
+
+import pytest
+
+from formal import tlc
+from formal.case import PROPERTIES, PUBLISHED, REPAIR, Case
+from formal.translator import READINGS, UnspecifiedError
+from support.findings import FINDINGS, LITERAL_ONLY, settings_in
+
+pytestmark = pytest.mark.usefixtures("tlc_jar")
+
+# The rows that the specification cannot express, each with the reason.
+INEXPRESSIBLE = {}
+# These have thousands of states. The model EndlessRun keeps an endless run among CI's rows.
+LARGE = {"loop-after-hand-over"}
+# Only its acknowledged links repeat a lost message, and the specification has no optional layer.
+NEEDS_A_LAYER = [row for row in FINDINGS if "acknowledged-links" in row.fix]
+# Events may overtake each other in the repair, which is the job of another layer.
+REPAIR_PROMISES = [
+    *(name for name in PROPERTIES[REPAIR] if name != "publisher-order"),
+    *("eventual-quiescence", "eventual-delivery"),
+]
+ROWS = [row for row in FINDINGS if str(row) not in INEXPRESSIBLE]
+
+
+def published(row, changes=None):
+    """Return the case of a row's command, with some readings replaced."""
+    readings = row.settings | (changes or {})
+    del readings["property"]
+    world = readings.pop("world", "real")
+    return Case(row.scenario, PUBLISHED, world, tuple(readings.items()))
+
+
+def repaired(row):
+    return Case(row.scenario, REPAIR, published(row).world)
+
+
+def failure(name):
+    """Return what `tlc.check` returns if the named property is violated."""
+    return "liveness" if name.startswith("eventual") else tlc.formula(name)
+
+
+def each_of(rows):
+    marked = [
+        pytest.param(row, marks=[pytest.mark.slow] if row.scenario in LARGE else [], id=str(row))
+        for row in rows
+    ]
+    return pytest.mark.parametrize("row", marked)
+
+
+def test_exactly_the_listed_rows_are_inexpressible():
+    refused = set()
+    for row in FINDINGS:
+        try:
+            published(row).record()
+        except UnspecifiedError:
+            refused.add(str(row))
+    assert refused == INEXPRESSIBLE.keys()
+
+
+@each_of(ROWS)
+def test_tlc_finds_the_failure(row):
+    name = row.settings["property"]
+    assert tlc.check([published(row)], [name]) == failure(name)
+
+
+@each_of(row for row in ROWS if row.status == LITERAL_ONLY)
+def test_tlc_passes_the_fair_reading_that_fixes_the_row(row):
+    fix = settings_in(row.fix)
+    assert fix.keys() <= READINGS.keys()
+    assert tlc.check([published(row, fix)], [row.settings["property"]]) is None
+
+
+@pytest.mark.parametrize("is_large", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_tlc_passes_the_repair_on_the_rows(is_large):
+    rows = [row for row in ROWS if row not in NEEDS_A_LAYER and (row.scenario in LARGE) == is_large]
+    assert tlc.check(sorted({*map(repaired, rows)}), REPAIR_PROMISES) is None
+
+
+@each_of(NEEDS_A_LAYER)
+def test_without_its_layers_the_repair_fails_under_silent_loss(row):
+    name = row.settings["property"]
+    assert tlc.check([repaired(row)], [name]) == failure(name)

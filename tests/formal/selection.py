@@ -66,6 +66,7 @@ CI_CASES = [
     *(case for s in RANDOM for case in with_other_readings(s, "ideal")),
     *(case for s in SENSITIVE for case in with_other_readings(s, "real")),
     Case("free-cut-and-merge", REPAIR, "ideal"),  # no smaller one has a free merge
+    Case("late-unsubscribe-meets-queue", REPAIR, "ideal"),  # nor an UNS that passes a queue
 ]
 SLOW_CASES = [
     *(case for case, n in BUNDLED.items() if n <= MAX_STATES and case not in CI_CASES),

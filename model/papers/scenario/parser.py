@@ -84,6 +84,16 @@ _KEYS: Final = {  # allowed keys by section; "" is the top level
     "start": ("subscriptions",),
     "assume": ("world", *ASSUMPTIONS, "lossy"),
 }
+# What to write instead of a `do` that is only a word of the manual, or a value of `--kinds`.
+_GUESSED_MOVES: Final = {
+    'do = "link-down", with the link that fails': "partition split link-failure",
+    'do = "merge", or "link-up" if there are heartbeats': "heal rejoin",
+    'do = "migrate"': "migration broker-move",
+    'a "detach", and an "attach" after it': "client-move publisher-move hand-over handover roam",
+    'do = "attach"': "join",
+    'do = "crash", with state = "durable" or "volatile"': "crash-durable crash-volatile restart",
+    'radio = "detected" or "silent" in [assume], and losses = 1 in [free]': "loss lose drop",
+}
 
 
 def parse_scenario(
@@ -300,6 +310,11 @@ def _read_event(table: Table) -> ScenarioEvent:
 
 def _read_move(table: Table) -> ScenarioMove:
     """Parse one `[[moves]]` table, whose `do` decides which other keys it needs."""
+    guess = dashed(str(table.get("do")).lower())
+    for advice, guesses in _GUESSED_MOVES.items():
+        if guess in guesses.split():
+            path = (*table.path, "do")
+            raise FieldError(path, show(table.get("do")), "no such move", f"write {advice}")
     do = table.choice("do", tuple(MOVES))
     required = MOVES[do]
     if "client" in required:

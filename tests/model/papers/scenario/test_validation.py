@@ -4,7 +4,14 @@ import math
 
 import pytest
 
-from roamcheck.model.papers.scenario import Free, Scenario, ScenarioMove, parse_scenario, warnings
+from roamcheck.model.papers.scenario import (
+    Free,
+    Scenario,
+    ScenarioError,
+    ScenarioMove,
+    parse_scenario,
+    warnings,
+)
 from roamcheck.model.papers.scenario.validation import log10_interleavings
 
 EXAMPLE = """\
@@ -123,3 +130,20 @@ def test_interleaving_count_of_scenario_actions_respects_their_ordering() -> Non
     assert math.isclose(orders((), (0,), (), (2,)), 6)
     assert math.isclose(orders((), (0,), crashes=1), 3 * 3)
     assert math.isclose(orders(broker_moves=2), 6 * 6)
+
+
+@pytest.mark.parametrize(
+    ("guess", "advice"),
+    [
+        ("partition", 'do = "link-down"'),
+        ("Heal", 'do = "merge"'),
+        ("client-move", '"detach"'),
+        ("hand_over", '"attach"'),
+        ("crash-durable", 'state = "durable"'),
+        ("loss", "losses = 1"),
+    ],
+)
+def test_a_guessed_move_is_answered_with_its_real_name(guess, advice):
+    with pytest.raises(ScenarioError) as error:
+        parse_scenario(EXAMPLE.replace("link-down", guess), where="x")
+    assert advice in error.value.hint

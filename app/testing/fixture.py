@@ -21,6 +21,7 @@ from .running import RUNNING
 
 KEYWORDS = ("scenario", *FIXTURE.options())
 EXPECTATIONS = ("holds", "violated", "within")
+PROPERTY_KEYWORDS = ("always", "when_quiescent")  # of both `variant` and `Network`
 
 
 class Checker:
@@ -126,8 +127,16 @@ def require_keywords(
     item: pytest.Item, caller: str, keywords: Mapping[str, Any], known: tuple[str, ...]
 ) -> None:
     """Fail the test `item` if `caller` was given a keyword that is not among `known`."""
-    if unknown := [name for name in keywords if name not in known]:
-        fail(item, f"{caller} takes no {', '.join(unknown)}; it takes {', '.join(known)}")
+    unknown = [name for name in keywords if name not in known]
+    if not unknown:
+        return
+    advice = f"it takes {', '.join(known)}"
+    if declared := ", ".join(f"{name}=…" for name in unknown if name in PROPERTY_KEYWORDS):
+        advice = (
+            f"a property belongs to the model, so use variant({declared}) for a bundled protocol,"
+            f' as in protocol=variant("mft-pubsub", {declared}), or else Network({declared})'
+        )
+    fail(item, f"{caller} takes no {', '.join(unknown)}; {advice}")
 
 
 def marker_options(item: pytest.Item) -> dict[str, Any]:

@@ -17,6 +17,9 @@ class Seen(StrEnum):
 
     NOT_VIOLATED = "not violated"
     NO_REGRESSION = "no regression"
+    # The same, in a table that also has the user's own properties. If one of those is violated,
+    # "no regression" in the other rows would suggest that this violation is a regression.
+    NO_NEW_VIOLATION = "no new violation"
     REACHED = "reached"
     NOT_REACHED = "not reached"
 

@@ -62,6 +62,11 @@ class ScenarioConfig:
         return self.protocol if self.variant is None else self.variant.name
 
     @property
+    def added_properties(self) -> list[str]:
+        """The names of the properties that the user's variant adds to the bundled protocol."""
+        return [each.name for each in self.definition.properties]
+
+    @property
     def definition(self) -> Protocol:
         """The protocol's handlers, classes and traits, with all that its variant adds."""
         return KNOWN_PROTOCOLS[self.protocol] if self.variant is None else self.variant.definition

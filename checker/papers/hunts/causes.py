@@ -31,17 +31,17 @@ from .scenarios import model_steps
 if TYPE_CHECKING:
     from roamcheck.checker.papers.variants.linking import LinkedVariant
 
-# The phrase that names each action, or kind of crash, in a cause. Moves that reach the same
-# handlers share a phrase, or else one bug would have a group for each way to trigger it.
+# The phrase that names each action, or kind of crash, in a cause. Opposite actions share a
+# phrase. A phrase's last word goes into the cause's key, so different phrases must end differently.
 TRIGGERS = {
     "attach": "a client's move",
     "detach": "a client's move",
     "subscribe": "a change of filters",
     "unsubscribe": "a change of filters",
-    "link-down": "a change of the tree",
-    "migrate": "a change of the tree",
-    "merge": "a change of the tree",
-    "durable": "a change of the tree",
+    "link-down": "a partition",
+    "migrate": "a migration",
+    "merge": "a merge",
+    "durable": "a crash with durable memory",
     "volatile": "a volatile crash",
     "lose": "a loss",
     "repeat": "a retransmission",

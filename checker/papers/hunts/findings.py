@@ -55,7 +55,7 @@ BASE_OUTCOMES = {
 # JSON output uses BASE_OUTCOMES. Output for people uses these texts.
 BLAME_TEXTS = {
     "holds": "satisfies this property in this scenario, so this is a regression",
-    "lacks": "has no such property",
+    "lacks": "has no such property: you added it",
     "survives": "survives this order of steps, so this is a regression; it may fail in another",
     "fails": "fails too",
     "undecided": BASE_OUTCOMES["undecided"],

@@ -56,6 +56,6 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
         config = self.system.config
         if name in config.properties and (why := config.not_applicable(name)):
             return NotApplicable(why)
-        return super().verdict_without_finding(
-            name, Seen.NO_REGRESSION if self.regressions else seen
-        )
+        if self.regressions and name not in config.added_properties:
+            seen = Seen.NO_NEW_VIOLATION if config.added_properties else Seen.NO_REGRESSION
+        return super().verdict_without_finding(name, seen)

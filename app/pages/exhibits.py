@@ -66,6 +66,7 @@ class Exhibit:
     caption: str
     plot: Callable[[], Figure]
     typeset: Table | None = None  # a narrower table that replaces `table` in LaTeX
+    notes: Sequence[str] = ()  # assumptions, which the LaTeX file has as comments
 
 
 def write_exhibits(
@@ -86,7 +87,7 @@ def write_exhibits(
     for name, exhibit in exhibits.items():
         texts = {
             "csv": csv_table(exhibit.table),
-            "tex": latex_table(exhibit.typeset or exhibit.table, exhibit.caption),
+            "tex": latex_table(exhibit.typeset or exhibit.table, exhibit.caption, exhibit.notes),
             "caption.txt": escape_controls(exhibit.caption) + "\n",
         }
         for extension, text in texts.items():
@@ -109,6 +110,11 @@ def listed_files(paths: Sequence[str]) -> str:
 # ---- tables --------------------------------------------------------------------------------------
 
 
+def percentages(share: Mapping[str, Any] | None, key: str) -> list[float | None]:
+    """Return the fraction `share[key]` and the ends of its confidence interval, in percent."""
+    return [100 * share[each] if share else None for each in (key, "low", "high")]
+
+
 def csv_table(table: Table) -> str:
     file = StringIO()
     csv.writer(file, lineterminator="\n").writerows(map(csv_cell, row) for row in table)
@@ -123,13 +129,14 @@ def csv_cell(cell: Cell) -> Cell:
     return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text
 
 
-def latex_table(table: Table, caption: str) -> str:
+def latex_table(table: Table, caption: str, notes: Sequence[str] = ()) -> str:
     """Return a LaTeX `tabular` for a paper. It uses booktabs' rules if that package is loaded."""
     head, *rows = (" & ".join(map(latex_cell, row)) + r" \\" for row in table)
     columns = zip(*table, strict=True)
     sides = ("l" if any(map(is_words, cells)) else "r" for _, *cells in columns)
     lines = [
         rf"% \caption{{{latex_text(caption)}}}",
+        *(f"% {latex_text(note)}" for note in notes),  # escaped, so no line break ends a comment
         *(rf"\providecommand{{\{place}rule}}{{\hline}}%" for place in ("top", "mid", "bottom")),
         rf"\begin{{tabular}}{{{''.join(sides)}}}",
         *(r"\toprule", head, r"\midrule", *rows, r"\bottomrule", r"\end{tabular}"),

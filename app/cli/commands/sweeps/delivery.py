@@ -24,11 +24,12 @@ def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
     lines.add(summary)
     lines.close()
     if summary.cells and not lines.quiet:
-        for title, rows in wording.tables(summary):
-            report.prose(title)
-            report.table(wording.columns(summary), rows)
+        for title, columns, rows in wording.tables(summary):
+            if title:
+                report.prose(title)
+            report.table(columns, rows)
             report.say("")
-        for line in outcome_lines(wording.legend(summary)):
+        for line in outcome_lines([*wording.legend(summary), *wording.settings(summary)]):
             report.say(line)
     for text in shown_warnings(summary):
         report.warn(f"warning: {text}")

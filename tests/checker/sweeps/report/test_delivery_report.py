@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pyarrow.parquet as pq
 import pytest
 
-from roamcheck.app.pages import exhibits, figures
+from roamcheck.app.pages import exhibits, grid_figures
 from roamcheck.app.pages.sweeps.delivery import render_delivery
 from roamcheck.checker.sweeps.report import delivery_wording as wording
 from roamcheck.checker.sweeps.report.kinds import DeliverySummary
@@ -64,9 +64,11 @@ def test_a_model_has_late_events_but_no_owed_ones(summary):
     assert shown == ["", "1.00", "1.00", ""]
 
 
-def test_the_ending_and_the_caption_state_the_rules(summary):
+def test_the_ending_and_the_latex_comments_state_the_rules(summary):
     summary = DeliverySummary(summary, asked=summary["asked"] | {"kinds": ["client-move"]})
-    for text in (" ".join(wording.limits(summary)), figures.delivery_exhibit(summary).caption):
+    for text in map(
+        " ".join, (wording.limits(summary), grid_figures.delivery_exhibit(summary).notes)
+    ):
         for rule in ("link loses nothing", "2.5 s", "is told of", "size of a message", "limit 500"):
             assert text.count(rule) == 1
 
@@ -78,7 +80,7 @@ def test_a_warning_names_its_model(summary):
 
 def test_the_name_of_a_model_stays_text(summary):
     pytest.importorskip("matplotlib")
-    exhibit = figures.delivery_exhibit(summary)
+    exhibit = grid_figures.delivery_exhibit(summary)
     _, row = csv.DictReader(exhibits.csv_table(exhibit.table).splitlines())
     assert (row["protocol"], row["late"], row["of owed (%)"]) == (f"'{NAME}", "1", "")
     assert r"=a+\$x\$\_\&b &" in exhibits.latex_table(exhibit.typeset, exhibit.caption)
@@ -87,7 +89,7 @@ def test_the_name_of_a_model_stays_text(summary):
     start = page.rindex("<svg")
     texts = [*ElementTree.fromstring(page[start : page.rindex("</svg>")] + "</svg>").itertext()]
     assert NAME in texts
-    assert any("paired gain" in text for text in texts)
+    assert "control messages per run" in texts
 
 
 def test_a_sweep_without_the_column_of_late_events_opens(tmp_path):

@@ -1,0 +1,165 @@
+"""Plot estimates with their confidence intervals against an axis of a sweep, such as its brokers.
+
+The image has only labels. Sentences belong in the caption, which a paper typesets itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import ceil, nan
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .exhibits import plot_text
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+AXIS_TITLES = {
+    "loss": "messages lost on each link (%)",
+    "moves": "moves per run",
+    "events": "events per run",
+    "kinds": "kinds of move",
+}
+MAX_PANELS = 36  # more fill several pages, and take minutes to lay out
+TICK_GAP = 0.1  # the least distance between two labelled ticks, as a share of the axis
+MARKERS = "os^Dvx+"
+DASHES = "-", "--", ":", "-."
+
+
+class Estimate(NamedTuple):
+    """A value and the ends of its confidence interval. What was not measured is None."""
+
+    value: float | None = None
+    low: float | None = None
+    high: float | None = None
+
+
+class Point(NamedTuple):
+    curve: str
+    place: Mapping[str, str]  # its value on each axis of the sweep, such as {"brokers": "2-3"}
+    measure: str  # the label of its y axis, which has a % if it is a percentage
+    estimate: Estimate
+    title: str = ""  # what the panel shows, such as a property
+
+
+def x_axis(points: Sequence[Point]) -> tuple[str, list[str]]:
+    """Return the name of the axis that has the most values, and the other axes that vary."""
+    counts = {name: len({point.place[name] for point in points}) for name in points[0].place}
+    longest = max((name for name in counts if name != "radio"), key=counts.__getitem__)
+    return longest, [name for name in counts if name != longest and counts[name] > 1]
+
+
+def panels(points: Sequence[Point]) -> dict[tuple[str, str], list[Point]]:
+    """Group the points by the title and the measure of their panel.
+
+    Each combination of values on the axes other than the x axis has panels of its own.
+    """
+    groups: dict[tuple[str, str], list[Point]] = {}
+    others = x_axis(points)[1] if points else []
+    for point in points:
+        lines = [plot_text(point.title), *(f"{name}: {point.place[name]}" for name in others)]
+        title = "\n".join(filter(None, lines))
+        groups.setdefault((title, point.measure), []).append(point)
+    return groups
+
+
+def plot_points(points: Sequence[Point]) -> Figure:
+    """Return a figure of the first MAX_PANELS panels."""
+    from matplotlib.figure import Figure
+
+    if not points:
+        return Figure(figsize=(1, 0.1))
+    x_name, _ = x_axis(points)
+    texts = [*dict.fromkeys(point.place[x_name] for point in points)]
+    curves = [*dict.fromkeys(point.curve for point in points)]
+    shown = [*panels(points).items()][:MAX_PANELS]
+    subjects = len({(point.title, point.measure) for point in points})
+    columns = min(3, len(shown))
+    if subjects == 4:  # do not leave the fourth alone in a row
+        columns = 2 if x_name == "kinds" else 4
+    rows = ceil(len(shown) / columns)
+    # In inches. The names of kinds and each row of the legend take room of their own.
+    height = rows * (2.9 if x_name == "kinds" else 2) + 0.2 * ceil(len(curves) / columns)
+    figure = Figure(figsize=(min(7.2, 1 + 2.4 * columns), height), layout="constrained")
+    for number, ((title, measure), own) in enumerate(shown, 1):
+        axes = figure.add_subplot(rows, columns, number)
+        axes.set(xlabel=AXIS_TITLES.get(x_name, x_name), ylabel=measure)
+        axes.set_ylim(y_range(points, measure))
+        axes.set_title(title, fontsize="medium")
+        axes.grid(alpha=0.3)
+        estimates = {(point.curve, point.place[x_name]): point.estimate for point in own}
+        draw_curves(axes, curves, texts, estimates)
+    handles, labels = figure.axes[0].get_legend_handles_labels()
+    figure.legend(handles, labels, loc="outside upper center", ncols=min(3, columns), frameon=False)
+    return figure
+
+
+def y_range(points: Sequence[Point], measure: str) -> tuple[float, float]:
+    """Return the scale that all panels of a measure share.
+
+    A count starts at 0. A percentage spans only its values, which are often all near 0 or 100.
+    """
+    estimates = [point.estimate for point in points if point.measure == measure]
+    numbers = [number for each in estimates for number in each if number is not None] or [0]
+    if "%" in measure:
+        bottom = max(0, min(numbers) - 2)
+        top = min(100, max(numbers) + 2)
+        return bottom, top + 0.05 * (top - bottom)  # the frame would hide a curve at 100
+    return 0, max(1, 1.05 * max(numbers))
+
+
+def draw_curves(
+    axes: Axes,
+    curves: Sequence[str],
+    texts: Sequence[str],
+    estimates: Mapping[tuple[str, str], Estimate],
+) -> None:
+    """Draw one panel. `texts` are the values of its x axis, and `estimates` are by curve and text.
+
+    Numbers are joined by lines. Ranges and kinds have nothing between them, so their points stand
+    side by side.
+    """
+    xs = numeric_positions(texts)
+    is_numeric = bool(xs)
+    if is_numeric:
+        label_numbers(axes, xs)
+    else:
+        xs = {text: number for number, text in enumerate(texts, 1)}
+        upright: dict[str, Any] = {"rotation": 90, "ma": "right"}
+        is_crowded = sum(map(len, texts)) > 20
+        axes.set_xticks([*xs.values()], texts, **(upright if is_crowded else {}))
+        axes.set_xlim(0.5, len(texts) + 0.5)
+    for index, curve in enumerate(curves):
+        shift = 0 if is_numeric else 0.7 * ((index + 0.5) / len(curves) - 0.5)
+        x = [position + shift for position in xs.values()]
+        row = (estimates.get((curve, text), Estimate()) for text in xs)
+        y, low, high = zip(*([nan if n is None else n for n in each] for each in row), strict=True)
+        # A point may lie on the frame, which must not cut it.
+        style: dict[str, Any] = {"color": f"C{index}", "linewidth": 1, "clip_on": False}
+        # The bars are pale, and lie behind all curves.
+        axes.vlines(x, low, high, alpha=0.45, zorder=2, **style)
+        # Dashes differ and markers are hollow, since equal curves would hide each other.
+        style["linestyle"] = DASHES[index % len(DASHES)] if is_numeric else "none"
+        style |= {"marker": MARKERS[index % len(MARKERS)], "markersize": 4, "fillstyle": "none"}
+        axes.plot(x, y, label=plot_text(curve), zorder=3, **style)
+
+
+def numeric_positions(texts: Sequence[str]) -> dict[str, float]:
+    """Return the texts' numbers in ascending order, or nothing unless there are several numbers."""
+    try:
+        return {text: float(text) for text in sorted(texts, key=float)} if texts[1:] else {}
+    except ValueError:
+        return {}
+
+
+def label_numbers(axes: Axes, xs: Mapping[str, float]) -> None:
+    """Put ticks at the measured values that leave room for a label. The axis is never negative."""
+    first, *_, last = xs.values()
+    gap = TICK_GAP * (last - first)
+    ticks: dict[float, str] = {}
+    for text, x in xs.items():
+        if not ticks or x - max(ticks) >= gap:
+            ticks[x] = text
+    axes.set_xticks([*ticks], [*ticks.values()])
+    axes.set_xlim(max(0, first - gap / 2), last + gap / 2)

@@ -1,0 +1,230 @@
+"""Make the figures of random runs over a grid of workloads: delivery with its cost, and failures.
+
+Each has a caption of at most 60 words, whatever the grid. So a caption never lists the values of an
+axis, and leaves the assumptions to a comment in the LaTeX table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from functools import partial
+from itertools import chain, product
+
+from roamcheck.checker.support.html import escape
+from roamcheck.checker.sweeps.plans.hunts.bases import original_number
+from roamcheck.checker.sweeps.plans.hunts.workloads import SIZE_AXES, curve_of, varied
+from roamcheck.checker.sweeps.report import delivery_wording as wording
+from roamcheck.checker.sweeps.report import hunt_overview
+from roamcheck.checker.sweeps.report.hunt_rates import HIDING, failed_properties, rate_table
+from roamcheck.checker.sweeps.report.kinds import DeliverySummary, HuntSummary
+from roamcheck.checker.sweeps.schema import Row
+
+from .curves import MAX_PANELS, Estimate, Point, panels, plot_points
+from .exhibits import Cell, Exhibit, inline_svg, percentages
+
+MOVE_NAMES = {"client-move": "hand-over", "migrate": "migration", "link-down": "partition"}
+# Scripts read these by position, so a new column goes to the end.
+DELIVERY_COLUMNS = (
+    *("protocol", "radio", "loss (%)", "runs"),
+    *("delivered (%)", "low", "high", "of owed (%)", "owed low", "owed high"),
+    *("gain", "margin", "median sent", "duplicated", "late", "stored (%)"),
+    *("event messages", "event low", "event high"),
+    *("control messages", "control low", "control high"),
+)
+TYPESET_COLUMNS = "% of all", "stored", "gain", *wording.MESSAGES
+
+
+def caption(sentences: Iterable[str], entries: Sequence[Row], points: Sequence[Point]) -> str:
+    """Join the sentences, and add the warnings that both figures may need."""
+    texts = [*sentences]
+    if wording.is_amended(entries):
+        texts.append("The amended readings include our fixes.")
+    if len(panels(points)) > MAX_PANELS:
+        texts.append("Some panels are omitted.")
+    return " ".join(texts)
+
+
+def drawn_curves(entries: Sequence[Row], names: Sequence[str]) -> dict[str, str]:
+    """Map the name of each curve to draw to its legend. `names` has each entry's curve.
+
+    Curves that differ only in readings that their protocol ignores are drawn once, under the
+    words that all their names share.
+    """
+    shared: dict[str, list[str]] = {}
+    for number, name in enumerate(names):
+        original = names[original_number(entries, number)]
+        words = name.split(" ")
+        shared[original] = [word for word in shared.get(original, words) if word in words]
+    return {name: " ".join(words) or name for name, words in shared.items()}
+
+
+def exhibit_html(exhibit: Exhibit) -> str:
+    """Return a figure and its caption as HTML. Raises EngineSetupError."""
+    return f"{inline_svg(exhibit.plot)}<p>{escape(exhibit.caption)}</p>"
+
+
+# ---- delivery ------------------------------------------------------------------------------------
+
+
+def delivery_exhibit(summary: DeliverySummary) -> Exhibit:
+    entries = summary.asked["configurations"]
+    axes = varied(entries)
+    names = protocol_names(summary)
+    drawn = drawn_curves(entries, [names[entry["label"]] for entry in entries])
+    keys = [*axes, "loss", "radio"] if any(summary.asked["rates"]) else [*axes]
+    measures = [name for name in wording.columns(summary) if name in TYPESET_COLUMNS]
+    table: list[Sequence[Cell]] = [(*DELIVERY_COLUMNS, *axes)]
+    typeset = [["protocol", *keys, *measures]]
+    points = []
+    for cell in chain.from_iterable(wording.curves(summary).values()):
+        name = names[cell["label"]]
+        table.append([name, *delivery_numbers(cell), *(cell["workload"][axis] for axis in axes)])
+        if name in drawn:
+            points += delivery_points(drawn[name], cell, axes)
+            texts = wording.table_row(cell)
+            numbers = [texts[measure].replace("-", "\u2212") for measure in measures]
+            typeset.append([drawn[name], *(texts[key] for key in keys), *numbers])
+    text = caption(delivery_sentences(summary), entries, points)
+    notes = [*wording.legend(summary), *wording.settings(summary), *wording.limits(summary)]
+    if gaps := wording.delivery_ending(summary).cause:
+        notes.append(gaps)
+    return Exhibit(table, text, partial(plot_points, points), typeset, notes)
+
+
+def delivery_numbers(cell: Row) -> list[Cell]:
+    """Return a cell's values for DELIVERY_COLUMNS, from "radio" on."""
+    row: list[Cell] = [cell["radio"], 100 * cell["loss"], cell["runs"]]
+    row += [*percentages(cell["overall"], "ratio"), *percentages(cell["of_owed"], "ratio")]
+    for key in ("difference", "margin"):
+        share = cell["gain"][key] if cell["gain"] else None
+        row.append(None if share is None else 100 * share)
+    row.append(traffic(cell, "messages").value)
+    for count in (cell["duplicates"], cell["reordered"]):
+        row.append(None if count is None else count / cell["runs"])
+    row.append(None if cell["stored"] is None else 100 * cell["stored"] / cell["wanted"])
+    return [*row, *traffic(cell, "event_messages"), *traffic(cell, "control_messages")]
+
+
+def traffic(cell: Row, key: str) -> Estimate:
+    if not cell[key] or not wording.has_traffic(cell):
+        return Estimate()
+    return Estimate(cell[key]["median"], cell[key]["low"], cell[key]["high"])
+
+
+def delivery_points(curve: str, cell: Row, axes: Iterable[str]) -> list[Point]:
+    """Return a cell's point in each panel: its delivery rate and its messages."""
+    place = {axis: cell["workload"][axis] for axis in axes}
+    place |= {"loss": f"{100 * cell['loss']:.10g}", "radio": cell["radio"]}
+    delivered = Estimate(*percentages(cell["overall"], "ratio"))
+    if delivered.value == 100:
+        # This interval depends only on the number of runs, and its bar would dwarf the curves.
+        delivered = Estimate(delivered.value)
+    estimates = {"events delivered (%)": delivered}
+    for name, key in wording.message_keys(cell).items():
+        estimates[f"{name} per run"] = traffic(cell, key)
+    return [Point(curve, place, measure, each) for measure, each in estimates.items()]
+
+
+def delivery_sentences(summary: DeliverySummary) -> list[str]:
+    asked = summary.asked
+    axes = varied(asked["configurations"])
+    runs = wording.run_counts(summary.cells) if summary.cells else "no runs"
+    fixed = [size for axis, size in zip(SIZE_AXES, asked["sizes"], strict=True) if axis not in axes]
+    rate = f"{wording.rate_text(asked['rates'][0])} " if len(asked["rates"]) == 1 else ""
+    radio = f"{asked['radios'][0]} " if len(asked["radios"]) == 1 else ""
+    loss = f"{rate}{radio}loss" if any(asked["rates"]) else "no loss"
+    sentences = [
+        f"Events delivered and median messages, with 95% intervals except at 100% ({runs} each).",
+        f"Runs have {', '.join([*fixed, loss])}.",
+    ]
+    if kinds := ", ".join(MOVE_NAMES.get(kind, kind) for kind in asked["kinds"]):
+        sentences.append(f"Moves ({kinds}) wait for quiescence.")
+    if wording.is_unclaimed(summary):
+        sentences.append(f"{wording.UNCLAIMED.capitalize()}.")
+    if summary.failed_runs or summary.missing_seeds:
+        sentences.append("Some runs are missing.")
+    return sentences
+
+
+def protocol_names(summary: DeliverySummary) -> dict[str, str]:
+    """Map each label to a name without its base protocol: "mine" for "base+mine".
+
+    If that would make any two names equal, all labels stay in full.
+    """
+    short = {}
+    for row in summary.asked["configurations"]:
+        own = row["protocol"] if row.get("is_model") else row["protocol"].split("+", 1)[-1]
+        short[row["label"]] = row["label"].replace(row["protocol"], own, 1)
+    return short if len({*short.values()}) == len(short) else {label: label for label in short}
+
+
+def delivery_svg(summary: DeliverySummary) -> str:
+    """Return the delivery figure as SVG. Raises EngineSetupError."""
+    return inline_svg(delivery_exhibit(summary).plot)
+
+
+def delivery_html(summary: DeliverySummary) -> str:
+    """Return the delivery figure with its caption, for a page or a notebook."""
+    excludes = f"<p>The measurement excludes {wording.UNCOVERED}.</p>"
+    return exhibit_html(delivery_exhibit(summary)) + excludes
+
+
+# ---- failures ------------------------------------------------------------------------------------
+
+
+def failures_exhibit(summary: HuntSummary) -> Exhibit:
+    """Return the share of runs that violate each property, for a hunt in which an axis varies."""
+    entries = summary.asked["configurations"]
+    axes = varied(summary.hunts)
+    drawn = drawn_curves(entries, [curve_of(hunt, axes) for hunt in summary.hunts])
+    measures = "runs", "failed", "rate (%)", "low", "high", "runs with the move"
+    table: list[Sequence[Cell]] = [("protocol", *axes, "property", *measures)]
+    points = []
+    for name, hunt in product(failed_properties(summary), summary.hunts):
+        rate = hunt["rates"].get(name)
+        if not rate or name in hunt["never_judged"]:  # 0% would read as a pass
+            continue
+        curve = curve_of(hunt, axes)
+        place = {axis: hunt["workload"][axis] for axis in axes}
+        share = Estimate(*percentages(rate, "rate"))
+        numbers = [rate["searches"], rate["violated"], *share, hunt["runs_with_kinds"]]
+        table.append([curve, *place.values(), name, *numbers])
+        if "kinds" in place:
+            place["kinds"] = kinds_label(summary, place["kinds"])
+        if curve in drawn:
+            points.append(Point(drawn[curve], place, "runs that fail (%)", share, name))
+    rates = rate_table(summary)
+    rows = [[drawn.get(curve, curve), *rest] for curve, *rest in rates.rows]
+    text = caption(failure_sentences(summary), entries, points)
+    notes = [rates.title, *hunt_overview.bounds(summary)]
+    return Exhibit(table, text, partial(plot_points, points), [rates.columns, *rows], notes)
+
+
+def kinds_label(summary: HuntSummary, kinds: str) -> str:
+    """Return the kinds of move, with the number of runs that made one of them: "merge (11)".
+
+    If the cells with these kinds differ in that number, the label has a range.
+    """
+    hunts = [hunt for hunt in summary.hunts if hunt["workload"]["kinds"] == kinds]
+    counts = [hunt["runs_with_kinds"] or 0 for hunt in hunts]
+    ends = dict.fromkeys([f"{min(counts):,}", f"{max(counts):,}"])
+    return kinds.replace(",", ",\n") + f" ({'–'.join(ends)})"
+
+
+def failure_sentences(summary: HuntSummary) -> list[str]:
+    axes = varied(summary.hunts)
+    runs = wording.run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
+    workload = summary.hunts[0]["workload"]
+    fixed = [name for name in workload if name not in axes and name != "kinds"]
+    sizes = ", ".join(f"{name}={workload[name]}" for name in fixed)
+    facts = f"{runs} each; {sizes}" if sizes else f"{runs} each"
+    has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
+    verb = "violate or may violate" if has_suspects else "violate"
+    sentences = [
+        f"Runs that {verb} each property, with 95% Wilson intervals ({facts}).",
+        HIDING,
+        "Moves are aimed at races.",
+    ]
+    if "kinds" in axes:
+        sentences.append("Parentheses count the runs that made such a move.")
+    return sentences

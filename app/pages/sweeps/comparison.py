@@ -53,7 +53,7 @@ def limits(result: Comparison) -> list[str]:
     tried = result.tried
     lines = [
         f"Tried: {tried.listed:,} listed and {tried.found:,} found scenarios, and"
-        f" {plural(tried.hunted, 'random run')} in search of regressions.",
+        f" {plural(tried.hunted, 'hunted run')}.",
         f"Both protocols fail {plural(tried.both_fail, 'scenario')}, and both pass"
         f" {tried.both_pass:,} under every schedule.",
     ]

@@ -12,8 +12,12 @@ from roamcheck.app.pages.chart import Box, draw_text
 from roamcheck.app.pages.probability_plot import LogAxis, coordinates
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report import hunt_overview
+from roamcheck.checker.sweeps.report.hunt_comparison import ANY
+from roamcheck.checker.sweeps.report.hunt_grid import pooled
 from roamcheck.checker.sweeps.report.hunt_overview import CauseGroup, Discoveries, Outcome
+from roamcheck.checker.sweeps.report.hunt_rates import rate_table
 from roamcheck.checker.sweeps.report.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.overview import Row, with_rate
 from roamcheck.spec.readings import READINGS
@@ -21,7 +25,7 @@ from roamcheck.spec.readings import READINGS
 from .causes import MAX_DRAWN_CAUSES, Traces, failure_text
 from .costs import cost_section
 from .headline import sweep_headline, with_headline
-from .page import document, errors, note, text_table
+from .page import document, errors, note, table, text_table
 
 WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
 LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # the edges of the area within a plot's axes
@@ -38,8 +42,9 @@ CONVERGENCE_NOTE = (
 )
 
 
-def render_hunt(location: str, summary: HuntSummary, traces: Traces) -> str:
+def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
     """Return the page of the hunt at `location`."""
+    summary = pooled(by_cell)
     groups = [
         group
         for hunt, causes in hunt_overview.causes_by_hunt(summary)
@@ -55,19 +60,21 @@ def render_hunt(location: str, summary: HuntSummary, traces: Traces) -> str:
         "Convergence": convergence_section(summary),
         "When to stop": when_to_stop(summary),
     }
-    for title, columns, rows, remark in hunt_overview.tables(summary):
+    is_grid = bool(varied(by_cell.hunts))
+    tables = [hunt_overview.coverage_table(summary)] if is_grid else hunt_overview.tables(summary)
+    for title, columns, rows, remark in (each for each in tables if each.rows):
         sections[title.capitalize()] = text_table(columns, rows) + note(remark)
-    sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(summary))
-    runs = plural(sum(hunt["seeds"] for hunt in summary.hunts), "run")
-    steps = plural(sum(hunt["steps"] for hunt in summary.hunts), "step")
+    sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(by_cell))
+    runs = plural(sum(hunt["seeds"] for hunt in by_cell.hunts), "run")
+    steps = plural(sum(hunt["steps"] for hunt in by_cell.hunts), "step")
     result = summary.result
-    overview = failure_rates(summary)
+    overview = rates_by_cell(by_cell) if is_grid else failure_rates(summary)
     if any(hunt_overview.comparison_sentences(summary)):  # a variant is compared with its base
         outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
         result = [sentence for sentence in result if not isinstance(sentence, Outcome)]
         overview += "".join(map(note, outcomes))
     if not is_one_subject(summary):
-        result = with_headline(headline(summary.hunts), result, summary)
+        result = with_headline(headline(by_cell.hunts), result, summary)
     return document(location, f"{runs} · {steps}", result, overview, sections)
 
 
@@ -89,6 +96,19 @@ def headline(hunts: Sequence[Row]) -> str:
     findings = {text: [h["label"] for h in hunts if h.get(key)] for key, text in FINDINGS.items()}
     sentence = sweep_headline(findings, len(hunts), "configuration")
     return sentence if any(findings.values()) else f"{sentence} That is not a proof."
+
+
+def rates_by_cell(summary: HuntSummary) -> str:
+    """Return the shares of failing runs by workload. Only a group's first row has its keys."""
+    title, columns, rows, remark = rate_table(summary)
+    keys = columns.index("property")
+    cells = []
+    for row in rows:
+        if row[keys] == ANY:
+            cells.append([f"<b>{escape(text)}</b>" for text in row])
+        else:
+            cells.append([""] * keys + [*map(escape, row[keys:])])
+    return f"<h3>{escape(title)}</h3>{table(columns, cells, is_whole=True)}{note(remark)}"
 
 
 def failure_rates(summary: HuntSummary) -> str:

@@ -120,10 +120,10 @@ def note(text: str) -> str:
     return f'<p class="over">{escape(text)}</p>'
 
 
-def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+def table(columns: Sequence[str], rows: Sequence[Sequence[str]], is_whole: bool = False) -> str:
     """Return an HTML table of cells that are already HTML.
 
-    A long table is partly folded, and rows beyond `MAX_ROWS` are left out.
+    Unless `is_whole`, a long table is partly folded, and rows beyond `MAX_ROWS` are left out.
     """
 
     def part(some: Sequence[Sequence[str]]) -> str:
@@ -131,7 +131,7 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
         body = "".join(f"<tr>{''.join(f'<td>{cell}</td>' for cell in row)}</tr>" for row in some)
         return f'<div class="scroll"><table class="list"><tr>{head}</tr>{body}</table></div>'
 
-    return folded(rows[:MAX_ROWS], len(rows), part)
+    return part(rows) if is_whole else folded(rows[:MAX_ROWS], len(rows), part)
 
 
 def folded(rows: Sequence[T], total: int, render: Callable[[Sequence[T]], str]) -> str:

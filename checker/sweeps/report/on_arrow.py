@@ -24,6 +24,7 @@ from .batches import JobBatches, conform, schema_of
 from .tables import (
     BRIEF_HUNT_LAYOUT,
     HUNT_LAYOUT,
+    MADE,
     MAX_ERRORS,
     MAX_SLOWEST_JOBS,
     TRACE_FIELDS,
@@ -148,6 +149,9 @@ def with_derived_columns(jobs: pa.Table) -> pa.Table:
         "microseconds": pc.multiply(jobs["seconds"], 1e6).cast(pa.int64(), safe=False),
         "jobs": pa.repeat(1, len(jobs)),
     }
+    if "move_counts" in jobs.schema.names:
+        for move, name in MADE.items():
+            derived[name] = pc.greater(pc.map_lookup(jobs["move_counts"], move, "first"), 0)
     return pa.table(dict(zip(jobs.schema.names, jobs.columns, strict=True)) | derived)
 
 

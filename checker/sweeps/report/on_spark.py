@@ -18,7 +18,7 @@ from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.stores.parquet import refuse_damaged_file
 
-from .tables import MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, Layout, Tally, TraceKey
+from .tables import MADE, MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, Layout, Tally, TraceKey
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -27,6 +27,7 @@ DERIVED = (
     "seed IS NOT NULL AS searched",
     "runs IS NOT NULL AS has_runs",
     "CAST(seconds * 1e6 AS BIGINT) AS microseconds",
+    *(f"try_element_at(move_counts, '{move}') > 0 AS {name}" for move, name in MADE.items()),
 )
 WANTED = pa.schema([("of_number", pa.int64()), ("of_seed", pa.int64()), ("of", pa.string())])
 

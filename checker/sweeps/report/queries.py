@@ -211,6 +211,8 @@ HUNT_FAILURES = """
 HUNTS_WITH_VERDICTS = "SELECT DISTINCT number FROM verdicts WHERE searched"
 HUNT_FINDINGS = """
     SELECT * FROM jobs WHERE seed IS NULL AND error IS NULL ORDER BY number, shrunk_seed, job"""
+# Rows of older releases, and seeds that ended in an error, have no counts of moves.
+HUNT_MOVES = "SELECT * FROM moves WHERE searched AND made_publish IS NOT NULL"
 HUNT_PAIRS = "SELECT number, pair FROM pairs WHERE pair IS NOT NULL ORDER BY number, seed"
 # For each network size: the median convergence time (the lower of two), the slowest time, and the
 # lowest seed that took that long.

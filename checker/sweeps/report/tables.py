@@ -22,6 +22,7 @@ from typing import NamedTuple, Protocol
 import pyarrow as pa
 
 from roamcheck.checker.sweeps.schema import Row
+from roamcheck.model.papers.scenario.data import MOVES
 
 MAX_SLOWEST_JOBS = 10
 MAX_ERRORS = 100
@@ -35,6 +36,8 @@ JOB_COLUMNS = (
     *("job", "engine", "seed", "outcome", "params", "complete", "bounded", "states", "runs"),
     *("error", "seconds", "fault_model", "loss", "passes_strict"),
 )
+# For each move, the name of a derived column that says whether a run made that move.
+MADE = {move: "made_" + move.replace("-", "_") for move in MOVES}
 # What `Reader.traces` returns of a violation, besides its "job".
 TRACE_FIELDS = ("cause", "conjunct", "cause_lines", "trace")
 
@@ -89,7 +92,7 @@ BRIEF_HUNT_LAYOUT = Layout(
         *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
         *("cause_key", "cause_text", "cause_readings", "traces", "pair"),
         *("cause_functions", "base_outcome", "blame", "nodes", "graph", "links", "place"),
-        *("convergence", "result", "fails_with", "passes_with"),
+        *("convergence", "result", "fails_with", "passes_with", "move_counts", "shrunk_moves"),
     ),
     {
         "work": Tally(
@@ -100,6 +103,7 @@ BRIEF_HUNT_LAYOUT = Layout(
             items="verdicts",
             fields=("property", "why"),
         ),
+        "moves": Tally(("number", "searched", *MADE.values())),
         "convergence": Tally(("number", "nodes", "convergence")),
         "pairs": Tally(("number", "pair")),  # only the first seeds compare costs
     },

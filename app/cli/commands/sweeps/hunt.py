@@ -20,8 +20,10 @@ from roamcheck.checker.sweeps.plans.hunts.results import (
     trace_file,
 )
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
+from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.endings import sweep_ending
+from roamcheck.checker.sweeps.report.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.summary import hunt_summary
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
@@ -29,6 +31,7 @@ from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.gate import Gate
 
+from .rates import print_rates
 from .tables import print_hunt_tables, print_warnings
 
 FINDING_KEYS: Final = (
@@ -63,12 +66,15 @@ def print_hunt(
         if "network" in hunt:
             slowest = counts.slowest.get(hunt["number"])
             hunt["slowest_convergence"] = None if slowest is None else slowest._asdict()
+    summary = None
+    if varied(hunts):  # the JSON of a grid has its table too
+        summary = brief_summary(store)
+        for hunt, cell in zip(hunts, summary.hunts, strict=True):
+            hunt |= {key: cell[key] for key in ("rates", "runs_with_move", "runs_with_kinds")}
     lines.add({**total, "hunts": hunts, **verdict.to_json(), "seconds": round(seconds, 3)})
     lines.close()
-    summary = None
     if not lines.quiet:
-        with report.status() as set_status:
-            summary = with_shown_names(hunt_summary(store, set_status, is_brief=True), plan.asked)
+        summary = summary or brief_summary(store)
         print_hunt_tables(summary)
     for hunt in hunts:
         for error in hunt["errors"]:
@@ -77,7 +83,14 @@ def print_hunt(
     details = [detail("steps", f"{counts.steps.total():,}")]
     if has_files and any(map(finding_files, counts.findings)):
         details.append(detail("files", f"the shrunk failures are in {out.rstrip('/')}/{FINDINGS}"))
-    return sweep_ending(verdict, summary).adding(*details)
+    ending = sweep_ending(verdict, summary).adding(*details)
+    return ending if lines.quiet else print_rates(summary, ending)
+
+
+def brief_summary(store: Store) -> HuntSummary:
+    with report.status() as set_status:
+        summary = hunt_summary(store, set_status, is_brief=True)
+    return with_shown_names(summary, summary.asked)
 
 
 def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:

@@ -130,7 +130,8 @@ def sweep_report(
         figure_folder = local_folder("--figures", figures)
         if html is not None:
             require_writable_file(Path(html))
-        from .tables import print_report, print_warnings  # needs pyarrow
+        from .rates import print_rates  # both need pyarrow
+        from .tables import print_report, print_warnings
 
         summary, verdict = run_queries(folder, master, spark_properties(master, conf), gate)
         if isinstance(summary, DeliverySummary):
@@ -184,7 +185,8 @@ def sweep_report(
             place += f", seed {row['seed']}"
         report.warn(f"error: {place}: {row['error'].removeprefix(f'{place}: ')}")
     print_warnings(verdict, lines.quiet)
-    conclude(report_ending(folder, shown, verdict), code, lines)
+    ending = report_ending(folder, shown, verdict)
+    conclude(ending if lines.quiet else print_rates(shown, ending), code, lines)
 
 
 def conclude(ending: Ending, code: ExitCode, lines: report.JsonLines) -> NoReturn:
@@ -221,16 +223,17 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
 
 def worst_example(summary: Summary) -> Row | None:
     """Return the violation to show first. Those caused by the user's changes are preferred."""
-    from roamcheck.checker.sweeps.report.hunt_overview import worst_causes
+    from roamcheck.checker.sweeps.report.hunt_grid import pooled
+    from roamcheck.checker.sweeps.report.hunt_overview import is_added, worst_causes
     from roamcheck.checker.sweeps.report.overview import is_required
 
     rows: Sequence[Row]
     match summary:
         case HuntSummary():
-            rows = [row for row in worst_causes(summary) if not row["suspected"]]
+            rows = [row for row in worst_causes(pooled(summary)) if not row["suspected"]]
         case ScopeSummary():
             confirmed = (row for row in summary.causes if not row["suspected"])
-            rows = sorted(confirmed, key=lambda row: row["blame"] != "own")
+            rows = sorted(confirmed, key=lambda row: (row["blame"] != "own", is_added(row)))
         case ScenarioSummary():
             rows = [row for row in summary.changes if row["change"] == "broken"] + summary.causes
             rows = [row for row in rows if is_required(summary.asked, row["property"])]
@@ -240,6 +243,7 @@ def worst_example(summary: Summary) -> Row | None:
 
 
 def example_text(summary: Summary, row: Row) -> str:
+    from roamcheck.checker.sweeps.report.hunt_overview import is_added
     from roamcheck.checker.sweeps.report.overview import combination_name
 
     if isinstance(summary, ScopeSummary):
@@ -250,6 +254,8 @@ def example_text(summary: Summary, row: Row) -> str:
         where = combination_name(row)
     steps = plural(row["steps" if isinstance(summary, ScopeSummary) else "length"], "step")
     text = f"{row['property']} is violated in {steps} ({where})"
+    if is_added(row):
+        text = f"your property {text}"
     # Just quote the text of the failed check. It may say what should hold or what went wrong, so no
     # explanation fits both.
     check = display_text(row["conjunct"])

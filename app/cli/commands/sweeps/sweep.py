@@ -76,7 +76,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
     Several Python models give a table. --out is required.
 
     \b
-    These options choose other kinds of job:
+    Other kinds of job; a hunt or delivery takes lists, such as --brokers 4,8,16:
       --nodes, --graph, or only --brokers   a hunt, with one run per seed
       --concurrent-moves, with such sizes   the scopes of `check`
       --moves, with --nodes                 likewise, with few moves in all

@@ -22,7 +22,8 @@ def root(tmp_path_factory):
     folder = tmp_path_factory.mktemp("reports")
     sweep_counting(folder)
     sweep_into(folder / "scenarios", small_plan(("child-above-parent",)))
-    small_hunt(folder / "hunt", "--protocol=mft-pubsub")
+    small_hunt(folder / "hunt", "--protocol=mft-pubsub", "--kinds=merge")
+    copy_sample("0.5.0", "hunt", folder / "old")
     copy_sample("e5db5db", "sweep", folder)
     return folder
 
@@ -49,7 +50,12 @@ def borrow_session(session, monkeypatch):
 @pytest.mark.slow
 @ONLY_CLASSIC
 def test_hunt_report_from_a_uri_matches_sqlite(root):
-    assert report_json(f"{MOUNT}/hunt", master=None) == report_json(root / "hunt")
+    summary = report_json(f"{MOUNT}/hunt", master=None)
+    assert summary == report_json(root / "hunt")
+    migrating, merging = (hunt["runs_with_move"] for hunt in summary["hunts"])
+    assert migrating["merge"] == 0 < merging["merge"]
+    old = report_json(f"{MOUNT}/old/hunt", master=None)
+    assert old == report_json(root / "old/hunt")
 
 
 @pytest.mark.slow

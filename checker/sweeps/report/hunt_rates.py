@@ -1,0 +1,104 @@
+"""Tabulates the share of failing runs in each cell of a hunt that varies its workload.
+
+A *workload* is the sizes of the random runs and their kinds of move. The terminal, the page and
+the figures share the table.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from math import ceil, floor, log10
+
+from roamcheck.checker.papers.enumeration.space import protocol_move
+from roamcheck.checker.sweeps.plans.hunts.workloads import varied
+from roamcheck.checker.sweeps.schema import Row
+
+from .delivery_wording import run_counts
+from .hunt_comparison import ANY, seeds_by_property
+from .hunt_grid import cell_numbers, distinct_cells
+from .hunt_overview import Table
+from .kinds import HuntSummary
+
+HIDING = "A run ends at its first failure, so one property can hide another."
+
+
+def failed_properties(summary: HuntSummary) -> list[str]:
+    """Return ANY, and then each property that fails in some run, the most frequent first."""
+    totals = sum(map(seeds_by_property, summary.hunts), Counter[str]())
+    return [ANY, *(name for name, _ in totals.most_common())]
+
+
+def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
+    """Return the percentages of failing runs, with a column for each value of the longest axis.
+
+    Each protocol and value of the other axes has a group of rows: one for ANY, one for each
+    property that fails in the group, and one for the moves if the kinds of move vary.
+    """
+    axes = varied(summary.hunts)
+    across = max(axes, key=lambda name: len(axes[name]))
+    others = [name for name in axes if name != across]
+    shown = distinct_cells(summary)
+    groups: dict[tuple[str, ...], list[Row]] = {}  # each has its cells in the order of the columns
+    for label, cells in shown.items():
+        for cell in cells:
+            keys = label, *(cell["workload"][name] for name in others)
+            groups.setdefault(keys, []).append(cell)
+    names = failed_properties(summary) if by_property else [ANY]
+    rows = []
+    for keys, cells in groups.items():
+        for name in names:
+            if name == ANY or any(seeds_by_property(cell)[name] for cell in cells):
+                rows.append([*keys, name, *(rate_text(cell, name) for cell in cells)])
+        if "kinds" in axes:
+            counts = (runs_with_kinds(cell).values() for cell in cells)
+            texts = (", ".join(f"{runs:,}" for runs in each) for each in counts)
+            rows.append([*keys, "runs with the move", *texts])
+    runs = run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
+    has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
+    subject = "Failing or suspected runs" if has_suspects else "Failing runs"
+    title = f"{subject} by {across}, in % of {runs} (95% interval)"
+    note = HIDING
+    if repeats := [label for label in cell_numbers(summary.hunts) if label not in shown]:
+        note += f" Left out, since the readings change no run: {'; '.join(repeats)}."
+    return Table(title, ["protocol", *others, "property", *axes[across]], rows, note)
+
+
+def asked_moves(hunt: Row) -> dict[str, str]:
+    """Return the move of each kind that the cell was given with `--kinds`, if any.
+
+    The rows name moves as a scenario does. So both kinds of crash are a "crash", and the move of a
+    subscriber or a publisher begins with a "detach".
+    """
+    kinds = (hunt["workload"] or {}).get("kinds")
+    if kinds is None:
+        return {}
+    return {k: "detach" if k == "publisher-move" else protocol_move(k) for k in kinds.split(",")}
+
+
+def runs_with_kinds(hunt: Row) -> dict[str, int]:
+    """Return how many runs made each of the `asked_moves`.
+
+    A share says little without this, since a run may never get the chance: a merge needs two trees.
+    """
+    return {kind: hunt["runs_with_move"].get(move, 0) for kind, move in asked_moves(hunt).items()}
+
+
+def rate_text(hunt: Row, name: str) -> str:
+    """Return a percentage with its interval, such as "25 (7–60)", or why there is none."""
+    if not hunt["rates"]:
+        return "no runs"
+    if name not in hunt["rates"]:
+        return "not checked"
+    if name in hunt["never_judged"]:
+        return "not judged"
+    rate = hunt["rates"][name]
+    # Show enough digits that a rare failure, or a rare pass, is not rounded away. With no such
+    # run, the interval sets the digits, since "0 (0–0)" would claim a proof.
+    rarer = min(rate["violated"], rate["searches"] - rate["violated"])
+    rarest = rarer / rate["searches"] or rate["high"] - rate["low"]
+    digits = max(0, -floor(log10(100 * rarest)))
+    scale = 10**digits
+    # Round the ends outwards, after removing the error of floating point from 0 and 100.
+    low = floor(round(100 * scale * rate["low"], 6)) / scale
+    high = ceil(round(100 * scale * rate["high"], 6)) / scale
+    return f"{round(100 * rate['rate'], digits):g} ({low:g}–{high:g})"

@@ -95,6 +95,7 @@ def workloads(*targets, **options):
     return [entry["workload"] for entry in entries(*targets, **options)]
 
 
+@pytest.mark.slow
 def test_the_cells_of_a_measurement_equal_their_own_sweeps():
     done = sweep(f"{MEASURE} --brokers=2 --brokers=5 --moves=0,4 --json=-")
     cells = json.loads(done.stdout)["cells"]
@@ -109,6 +110,13 @@ def test_the_cells_of_a_measurement_equal_their_own_sweeps():
             if cell["is_model"]:  # each of five events crosses each link once
                 links = int(cell["workload"]["brokers"]) - 1 + 2
                 assert cell["event_messages"]["median"] == 5 * links
+
+
+def test_a_cell_of_a_protocol_has_the_rows_of_its_own_measurement():
+    options = "--events=3 --loss=0.2 --seeds=2"
+    sweep(f"{options} --brokers=2,4 --moves=0,3")
+    sweep(f"{options} --brokers=4 --moves=3", "own")
+    assert rows_of("own").items() < rows_of("d").items()
 
 
 def test_a_model_is_loaded_for_the_sizes_of_each_cell():
@@ -127,17 +135,24 @@ def test_the_cells_of_a_hunt_equal_their_own_sweeps_and_count_their_moves():
     assert {job: row | {"gate_facts": None} for job, row in grid.items()} == {
         job: row | {"gate_facts": None} for job, row in own.items()
     }
-    assert any(row["shrunk_moves"] for row in grid.values())
     for row in grid.values():
         counts = dict(row["move_counts"])
         assert sum(counts.values()) == row["moves"]
         assert row["violations"] == len(row["traces"])
-        if row["seed"] is None:
-            moves = tomllib.loads(row["scenario_text"]).get("moves", [])
-            assert row["shrunk_moves"] == [move["do"] for move in moves]
-        else:  # of two brokers, each is alone if and only if their link has gone down
+        if row["seed"] is not None:  # of two brokers, each is alone only if their link is down
             assert (row["outcome"] == "violated") == (counts["link-down"] == 1)
             assert row["shrunk_moves"] is None
+
+
+def test_a_shrunk_row_lists_the_moves_of_its_scenario():
+    """The printed protocol has a routing loop after a merge."""
+    sweep("--brokers=3 --moves=6 --kinds=link-down,merge --seeds=1")
+    shrunk = [row for row in rows_of("d").values() if row["seed"] is None]
+    assert shrunk
+    for row in shrunk:
+        moves = [move["do"] for move in tomllib.loads(row["scenario_text"])["moves"]]
+        assert row["shrunk_moves"] == moves
+        assert "merge" in moves
 
 
 def test_a_variant_is_paired_with_the_base_of_its_own_workload():
@@ -265,6 +280,13 @@ def test_which_configurations_repeat_another(kind, options, originals):
 def test_a_single_reading_may_affect_the_repair(reading, original):
     listed = entries(protocol=REPAIR, brokers=2, loss=0, reading=reading)
     assert original_number(listed, 1) == original
+
+
+def test_a_repeated_cell_keeps_its_rows_and_names_its_original():
+    options = "--readings=all --brokers=4 --moves=4 --events=4 --loss=0.2 --seeds=2 --json=-"
+    first, second = json.loads(sweep(f"--protocol={REPAIR} {options}").stdout)["cells"]
+    assert (first["same_as"], second["same_as"]) == (None, first["label"])
+    assert (second["runs"], second["sent"]) == (2, first["sent"])
 
 
 @pytest.mark.parametrize("protocol", [*IGNORED_READINGS, "mft-pubsub"])

@@ -176,7 +176,7 @@ def failures_exhibit(summary: HuntSummary) -> Exhibit:
     """Return the share of runs that violate each property, for a hunt in which an axis varies."""
     entries = summary.asked["configurations"]
     axes = varied(summary.hunts)
-    drawn = drawn_curves(entries, [curve_of(hunt, axes) for hunt in summary.hunts])
+    drawn = drawn_curves(entries, [*map(curve_of, summary.hunts)])
     measures = "runs", "failed", "rate (%)", "low", "high", "runs with the move"
     table: list[Sequence[Cell]] = [("protocol", *axes, "property", *measures)]
     points = []
@@ -184,7 +184,7 @@ def failures_exhibit(summary: HuntSummary) -> Exhibit:
         rate = hunt["rates"].get(name)
         if not rate or name in hunt["never_judged"]:  # 0% would read as a pass
             continue
-        curve = curve_of(hunt, axes)
+        curve = curve_of(hunt)
         place = {axis: hunt["workload"][axis] for axis in axes}
         share = Estimate(*percentages(rate, "rate"))
         numbers = [rate["searches"], rate["violated"], *share, hunt["runs_with_kinds"]]

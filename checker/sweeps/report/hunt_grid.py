@@ -24,10 +24,9 @@ SHARED = ("never_judged", "not_violated", "unreached")
 
 def cell_numbers(entries: Sequence[Row]) -> dict[str, list[int]]:
     """Group the indices of the configurations by their label without the workload."""
-    axes = varied(entries)
     numbers: dict[str, list[int]] = {}
     for number, entry in enumerate(entries):
-        numbers.setdefault(curve_of(entry, axes), []).append(number)
+        numbers.setdefault(curve_of(entry), []).append(number)
     return numbers
 
 
@@ -58,7 +57,7 @@ def pooled(summary: HuntSummary) -> HuntSummary:
     axes = varied(summary.hunts)
     if not axes:
         return summary
-    curves = {hunt["label"]: curve_of(hunt, axes) for hunt in summary.hunts}
+    curves = {hunt["label"]: curve_of(hunt) for hunt in summary.hunts}
     hunts = []
     causes = []
     for label, cells in distinct_cells(summary).items():

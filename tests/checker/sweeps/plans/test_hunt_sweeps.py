@@ -19,7 +19,7 @@ from support.commands import roamcheck
 from support.contract import MUTANT
 from support.spark_cluster import CLUSTER_MARKS
 
-HUNT = ("sweep", "--brokers=2-5", "--master=none")
+HUNT = ("sweep", "--master=none")
 SEEDS = 24
 IMPURE = """
 from roamcheck import variant
@@ -50,8 +50,14 @@ def finished(tmp_path_factory):
     return out
 
 
+def with_brokers(*options):
+    """Add the usual brokers unless some are given, since a repeated flag would make a grid."""
+    is_given = any(str(each).startswith("--brokers") for each in options)
+    return options if is_given else ("--brokers=2-5", *options)
+
+
 def hunt(out, *options):
-    result = roamcheck(*HUNT, f"--seeds={SEEDS}", "--out", out, "--json=-", *options)
+    result = roamcheck(*HUNT, f"--seeds={SEEDS}", "--out", out, "--json=-", *with_brokers(*options))
     assert result.stdout, result.stderr
     return json.loads(result.stdout)
 
@@ -165,7 +171,7 @@ def test_impure_variant_stops_after_one_stage_and_the_others_go_on(tmp_path):
     ],
 )
 def test_bad_options_and_another_hunt_are_refused(finished, option, text):
-    result = roamcheck(*HUNT, "--out", finished, "--resume", option)
+    result = roamcheck(*HUNT, "--out", finished, "--resume", *with_brokers(option))
     assert result.returncode == 2
     assert text in " ".join(result.stderr.split())
 

@@ -1,13 +1,15 @@
-"""Draw the README's pictures in docs/pictures/ from real runs. It needs Chromium.
+"""Draw the manual's pictures in docs/pictures/ from real runs. It needs Chromium.
 
-The curves come from the first three sweeps of docs/guides/loss.md. A folder that already has those
-sweeps is only read.
+The curves come from the sweeps of docs/guides/loss.md and spark.md. A folder that already has those
+sweeps is only read. The table by kind of move is printed, for spark.md.
 """
 
 from __future__ import annotations
 
 import argparse
+import csv
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -89,6 +91,40 @@ def draw_curves(runs: Path, scratch: Path) -> None:
     write_figures(PICTURES, {"delivery": lambda: plot_curves(curves)}, ["svg"])
 
 
+def grid_figures(guide: str, folder: str, runs: Path, scratch: Path) -> Path:
+    """Run the guide's sweep into `folder` if it is missing, and return its figures' folder."""
+    text = (ROOT / "docs" / "guides" / guide).read_text(encoding="utf-8")
+    text = text.replace("\\\n", " ")
+    if checks := re.search(r'checks="([^"]*)"', text):
+        text = text.replace("$checks", checks[1].replace("\n", " "))
+    (command,) = re.findall(rf"roamcheck (sweep .*) --out {folder}", text)
+    if not (runs / folder).exists():
+        words = [*command.split(), "--master=none", "--out", runs / folder]
+        roamcheck(*words, cwd=scratch, expected=0 if "--loss" in words else 1)
+    roamcheck("report", runs / folder, "--master=none", "--figures", folder, cwd=scratch)
+    return scratch / folder
+
+
+def draw_grids(runs: Path, scratch: Path) -> None:
+    for guide, folder, name in (
+        ("loss.md", "size.d", "delivery"),
+        ("spark.md", "sizes.d", "failures"),
+    ):
+        figures = grid_figures(guide, folder, runs, scratch)
+        shutil.copy(figures / f"{name}.svg", PICTURES / f"{name}-by-brokers.svg")
+    figures = grid_figures("spark.md", "kinds.d", runs, scratch)
+    lines = (figures / "failures.csv").read_text(encoding="utf-8").splitlines()
+    columns: dict[str, dict[str, str]] = {}  # by kind of move
+    for row in csv.DictReader(lines):
+        column = columns.setdefault(row["kinds"], {"Runs with the move": row["runs with the move"]})
+        if row["property"] != "any failure":
+            column[f"`{row['property']}` fails"] = f"{float(row['rate (%)']):.0f}%"
+    print("| Of 50 runs |", *(f"`{kinds}` |" for kinds in columns))
+    print("|---|" + "--:|" * len(columns))
+    for name in columns["merge"]:
+        print(f"| {name} |", *(f"{column[name]} |" for column in columns.values()))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("runs", nargs="?", type=Path, default=ROOT / "build" / "loss")
@@ -96,6 +132,7 @@ def main() -> None:
     with TemporaryDirectory() as scratch:
         draw_counterexample(Path(scratch))
         draw_curves(runs, Path(scratch))
+        draw_grids(runs, Path(scratch))
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ def panels(points: Sequence[Point]) -> dict[tuple[str, str], list[Point]]:
     others = x_axis(points)[1] if points else []
     for point in points:
         lines = [plot_text(point.title), *(f"{name}: {point.place[name]}" for name in others)]
-        title = "\n".join(filter(None, lines))
+        title = "\n".join(filter(None, lines)).replace(",", ",\n")  # lists of kinds are long
         groups.setdefault((title, point.measure), []).append(point)
     return groups
 
@@ -80,7 +80,7 @@ def plot_points(points: Sequence[Point]) -> Figure:
         columns = 2 if x_name == "kinds" else 4
     rows = ceil(len(shown) / columns)
     # In inches. The names of kinds and each row of the legend take room of their own.
-    height = rows * (2.9 if x_name == "kinds" else 2) + 0.2 * ceil(len(curves) / columns)
+    height = rows * (2.9 if x_name == "kinds" else 2.15) + 0.2 * ceil(len(curves) / columns)
     figure = Figure(figsize=(min(7.2, 1 + 2.4 * columns), height), layout="constrained")
     for number, ((title, measure), own) in enumerate(shown, 1):
         axes = figure.add_subplot(rows, columns, number)
@@ -128,7 +128,8 @@ def draw_curves(
         xs = {text: number for number, text in enumerate(texts, 1)}
         upright: dict[str, Any] = {"rotation": 90, "ma": "right"}
         is_crowded = sum(map(len, texts)) > 20
-        axes.set_xticks([*xs.values()], texts, **(upright if is_crowded else {}))
+        labels = [text.replace(",", ",\n") for text in texts]
+        axes.set_xticks([*xs.values()], labels, **(upright if is_crowded else {}))
         axes.set_xlim(0.5, len(texts) + 0.5)
     for index, curve in enumerate(curves):
         shift = 0 if is_numeric else 0.7 * ((index + 0.5) / len(curves) - 0.5)

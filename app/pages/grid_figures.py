@@ -132,7 +132,7 @@ def delivery_sentences(summary: DeliverySummary) -> list[str]:
     fixed = [size for axis, size in zip(SIZE_AXES, asked["sizes"], strict=True) if axis not in axes]
     rate = f"{wording.rate_text(asked['rates'][0])} " if len(asked["rates"]) == 1 else ""
     radio = f"{asked['radios'][0]} " if len(asked["radios"]) == 1 else ""
-    loss = f"{rate}{radio}loss" if any(asked["rates"]) else "no loss"
+    loss = f"{rate}{radio or 'radio '}loss" if any(asked["rates"]) else "no loss"
     sentences = [
         f"Events delivered and median messages, with 95% intervals except at 100% ({runs} each).",
         f"Runs have {', '.join([*fixed, loss])}.",
@@ -207,8 +207,8 @@ def kinds_label(summary: HuntSummary, kinds: str) -> str:
     """
     hunts = [hunt for hunt in summary.hunts if hunt["workload"]["kinds"] == kinds]
     counts = [hunt["runs_with_kinds"] or 0 for hunt in hunts]
-    ends = dict.fromkeys([f"{min(counts):,}", f"{max(counts):,}"])
-    return kinds.replace(",", ",\n") + f" ({'–'.join(ends)})"
+    ends = dict.fromkeys(map(str, (min(counts), max(counts))))
+    return f"{kinds} ({'–'.join(ends)})"
 
 
 def failure_sentences(summary: HuntSummary) -> list[str]:

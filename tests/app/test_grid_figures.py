@@ -1,0 +1,125 @@
+"""The figures and tables of delivery and of failures, over a grid of workloads."""
+
+import csv
+import json
+from pathlib import Path
+
+import pytest
+
+from roamcheck.app.pages import curves, exhibits, grid_figures
+from roamcheck.checker.sweeps.report import delivery_wording as wording
+from roamcheck.checker.sweeps.report.kinds import DeliverySummary, HuntSummary
+from support.commands import roamcheck
+
+pytest.importorskip("matplotlib")
+OLD_SWEEP = Path(__file__).parents[1] / "compat" / "samples" / "0.12.0" / "loss"
+BOTH = "--protocol=mft-pubsub --protocol=mft-pubsub-r --readings=printed --readings=amended"
+
+
+def swept(folder, options):
+    done = roamcheck("sweep", *options.split(), "--master=none", "--out=d", cwd=folder)
+    assert done.returncode in (0, 1, 3), done.stderr
+    return json.loads(roamcheck("report", "d", "--json=-", cwd=folder).stdout), done.stdout
+
+
+@pytest.fixture(scope="module")
+def grid(tmp_path_factory):
+    sizes = "--brokers=1,2-3 --subscribers=1,2 --moves=1 --events=3 --loss=0,5% --seeds=6"
+    record, printed = swept(tmp_path_factory.mktemp("grid"), f"{BOTH} {sizes}")
+    return DeliverySummary(record), printed
+
+
+def point(value, curve="a", **place):
+    return curves.Point(curve, place, "delivered (%)", curves.Estimate(value))
+
+
+def test_a_protocol_is_drawn_once_if_it_ignores_the_readings(grid):
+    exhibit = grid_figures.delivery_exhibit(grid[0])
+    drawn = {row[0] for row in exhibit.typeset[1:]}
+    assert drawn == {"mft-pubsub readings=printed", "mft-pubsub readings=amended", "mft-pubsub-r"}
+    assert {text.get_text() for text in exhibit.plot().legends[0].texts} == drawn
+    assert len({row[0] for row in exhibit.table[1:]}) == 4
+
+
+def test_the_terminal_has_both_costs_and_names_the_cell_of_its_closing_block(grid):
+    summary, printed = grid
+    assert "amended is our protocol" in printed
+    assert "brokers=2-3 subscribers=2" in printed.partition("MEASURED")[2]
+    for key in ("event_messages", "control_messages"):
+        assert "{median:.0f} ({low}–{high})".format(**summary.cells[-1][key]) in printed
+
+
+def test_the_widest_tables_fit_80_columns(grid):
+    big = {"median": 12_345, "low": 11_111, "high": 13_333}
+    share = {"ratio": 0.555, "low": 0.444, "high": 0.666}
+    wide = {"event_messages": big, "control_messages": big, "overall": share, "of_owed": share}
+    wide |= {"owed": 1, "gain": {"difference": -0.333, "margin": 0.111}}
+    summary = DeliverySummary(grid[0], cells=[cell | wide for cell in grid[0].cells])
+    for _, head, rows in wording.tables(summary):
+        assert sum(2 + max(map(len, column)) for column in zip(head, *rows, strict=True)) <= 82
+
+
+def test_long_lists_of_kinds_go_into_the_titles(tmp_path):
+    kinds = "--kinds=client-move,migrate,link-down,merge --kinds=migrate"
+    _, printed = swept(tmp_path, f"--brokers=2 --moves=1 --events=1 --loss=0 --seeds=1 {kinds}")
+    assert "mft-pubsub kinds=migrate, silent loss" in printed
+
+
+def test_the_longest_caption_has_60_words_at_most(grid, monkeypatch):
+    monkeypatch.setattr(grid_figures, "MAX_PANELS", 1)
+    entries = [entry | {"workload": None} for entry in grid[0].asked["configurations"]]
+    kinds = ["client-move", "migrate", "link-down", "merge"]
+    sizes = ["8 brokers", "4 subscribers", "10 moves", "20 events"]
+    asked = {"configurations": entries, "rates": [0.05], "kinds": kinds, "sizes": sizes}
+    summary = DeliverySummary(grid[0], asked=grid[0].asked | asked, missing_seeds=1)
+    caption = grid_figures.delivery_exhibit(summary).caption
+    assert all(word in caption for word in ("amended", "claims", "missing", "omitted", "20 events"))
+    assert len(caption.split()) <= 60
+
+
+def test_only_a_point_below_100_percent_has_a_bar(grid):
+    points = [grid_figures.delivery_points("a", cell, [])[0] for cell in grid[0].cells]
+    shapes = {(each.estimate.value == 100, each.estimate.low is None) for each in points}
+    assert shapes == {(True, True), (False, False)}
+
+
+@pytest.mark.parametrize("rates", [["0"], ["0", "0.001"], [*map(str, range(0, 90, 3))]])
+def test_no_axis_shows_negative_loss(rates):
+    (axes,) = curves.plot_points([point(100, loss=rate) for rate in rates]).axes
+    assert axes.get_xlim()[0] >= 0
+    assert {label.get_text() for label in axes.get_xticklabels()} <= {*rates}
+    assert all((axes.get_xlabel(), axes.get_ylabel()))
+
+
+def test_sizes_are_joined_in_ascending_order():
+    (axes,) = curves.plot_points([point(n, brokers=str(n)) for n in (16, 4, 8)]).axes
+    assert axes.lines[0].get_xydata().tolist() == [[4, 4], [8, 8], [16, 16]]
+
+
+def test_a_note_stays_in_its_latex_comment():
+    text = exhibits.latex_table([["a"], [1]], "caption", ["x\n\\one\r\\two^^M\u2028\\three"])
+    _, comment, following, *_ = text.splitlines()
+    assert comment.startswith("% ")
+    assert "three" in comment
+    assert "^" not in comment
+    assert following.startswith(r"\providecommand")
+
+
+def test_an_older_sweep_shows_all_its_messages():
+    summary = DeliverySummary(json.loads(roamcheck("report", OLD_SWEEP, "--json=-").stdout))
+    labels = [axes.get_ylabel() for axes in grid_figures.delivery_exhibit(summary).plot().axes]
+    assert labels == ["events delivered (%)", "messages per run"]
+    assert "messages" in wording.columns(summary)
+
+
+def test_failures_count_the_runs_that_made_each_move(tmp_path):
+    options = "--protocol=mft-pubsub-r --brokers=3 --moves=3 --seeds=6"
+    record, _ = swept(tmp_path, f"{options} --kinds=merge --kinds=link-down,merge")
+    exhibit = grid_figures.failures_exhibit(HuntSummary(record))
+    merged = [hunt["runs_with_kinds"] for hunt in record["hunts"]]
+    assert 0 < merged[0] < 6
+    rows = csv.DictReader(exhibits.csv_table(exhibit.table).splitlines())
+    assert [int(row["runs with the move"]) for row in rows] == merged
+    assert exhibit.plot().axes[0].get_xticklabels()[0].get_text() == f"merge ({merged[0]})"
+    assert len(exhibit.caption.split()) <= 60
+    assert any("world real" in note for note in exhibit.notes)

@@ -50,9 +50,7 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
             if name == ANY or any(seeds_by_property(cell)[name] for cell in cells):
                 rows.append([*keys, name, *(rate_text(cell, name) for cell in cells)])
         if "kinds" in axes:
-            counts = (runs_with_kinds(cell).values() for cell in cells)
-            texts = (", ".join(f"{runs:,}" for runs in each) for each in counts)
-            rows.append([*keys, "runs with the move", *texts])
+            rows.append([*keys, "runs with the move", *map(moves_text, cells)])
     runs = run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
     has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
     subject = "Failing or suspected runs" if has_suspects else "Failing runs"
@@ -63,7 +61,7 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
     return Table(title, ["protocol", *others, "property", *axes[across]], rows, note)
 
 
-def asked_moves(hunt: Row) -> dict[str, str]:
+def asked_moves(hunt: Row) -> list[str]:
     """Return the move of each kind that the cell was given with `--kinds`, if any.
 
     The rows name moves as a scenario does. So both kinds of crash are a "crash", and the move of a
@@ -71,16 +69,16 @@ def asked_moves(hunt: Row) -> dict[str, str]:
     """
     kinds = (hunt["workload"] or {}).get("kinds")
     if kinds is None:
-        return {}
-    return {k: "detach" if k == "publisher-move" else protocol_move(k) for k in kinds.split(",")}
+        return []
+    return ["detach" if k == "publisher-move" else protocol_move(k) for k in kinds.split(",")]
 
 
-def runs_with_kinds(hunt: Row) -> dict[str, int]:
-    """Return how many runs made each of the `asked_moves`.
+def moves_text(hunt: Row) -> str:
+    """Return how many runs made each of the `asked_moves`, such as "30, 11".
 
     A share says little without this, since a run may never get the chance: a merge needs two trees.
     """
-    return {kind: hunt["runs_with_move"].get(move, 0) for kind, move in asked_moves(hunt).items()}
+    return ", ".join(f"{hunt['runs_with_move'].get(move, 0):,}" for move in asked_moves(hunt))
 
 
 def rate_text(hunt: Row, name: str) -> str:

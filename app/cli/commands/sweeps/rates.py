@@ -8,7 +8,7 @@ from __future__ import annotations
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, height, outcome_lines
 from roamcheck.checker.support.facts import Fact, as_fact
-from roamcheck.checker.support.text import wrap_words
+from roamcheck.checker.support.text import escape_controls, wrap_words
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.hunt_comparison import ANY
 from roamcheck.checker.sweeps.report.hunt_endings import CUT_SHORT
@@ -73,4 +73,5 @@ def rate_lines(table: Table) -> list[str]:
         rows.append([name, *row[keys + 1 :]])
     columns = [table.rows[0][0] if has_one_protocol else "protocol", *table.columns[keys + 1 :]]
     title = wrap_words(f"{table.title}:", page_width())
-    return [*title, *table_lines(columns, rows), *wrap_words(table.note, page_width())]
+    note = wrap_words(escape_controls(table.note), page_width())
+    return [*title, *table_lines(columns, rows), *note]

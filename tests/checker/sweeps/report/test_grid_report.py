@@ -159,10 +159,14 @@ def test_a_protocol_that_readings_do_not_affect_is_shown_once(tmp_path):
 
 
 def test_an_old_hunt_has_shares_but_no_moves(tmp_path):
-    hunts = report_json(copy_sample("0.5.0", "hunt", tmp_path))["hunts"]
-    assert any(hunt["cut_short"] for hunt in hunts)
+    folder = copy_sample("0.5.0", "hunt", tmp_path)
+    rows = [row for row in pq.read_table(folder / "jobs").to_pylist() if row["seed"] is not None]
+    hunts = report_json(folder)["hunts"]
+    assert hunts
     for hunt in hunts:
-        assert hunt["rates"]["any failure"]["violated"] == hunt["cut_short"]
+        failed = [bool(row["failed_property"]) for row in rows if row["number"] == hunt["number"]]
+        rate = hunt["rates"]["any failure"]
+        assert (rate["violated"], rate["searches"]) == (sum(failed), len(failed))
         assert (hunt["workload"], hunt["runs_with_move"]) == (None, {})
 
 

@@ -53,7 +53,7 @@ def test_hunt_report_from_a_uri_matches_sqlite(root):
     summary = report_json(f"{MOUNT}/hunt", master=None)
     assert summary == report_json(root / "hunt")
     migrating, merging = (hunt["runs_with_move"] for hunt in summary["hunts"])
-    assert migrating["merge"] == 0 < merging["merge"]
+    assert merging["migrate"] == 0 < migrating["migrate"]
     old = report_json(f"{MOUNT}/old/hunt", master=None)
     assert old == report_json(root / "old/hunt")
 

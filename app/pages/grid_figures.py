@@ -58,11 +58,6 @@ def drawn_curves(entries: Sequence[Row], names: Sequence[str]) -> dict[str, str]
     return {name: " ".join(words) or name for name, words in shared.items()}
 
 
-def exhibit_html(exhibit: Exhibit) -> str:
-    """Return a figure and its caption as HTML. Raises EngineSetupError."""
-    return f"{inline_svg(exhibit.plot)}<p>{escape(exhibit.caption)}</p>"
-
-
 # ---- delivery ------------------------------------------------------------------------------------
 
 
@@ -85,7 +80,11 @@ def delivery_exhibit(summary: DeliverySummary) -> Exhibit:
             numbers = [texts[measure].replace("-", "\u2212") for measure in measures]
             typeset.append([drawn[name], *(texts[key] for key in keys), *numbers])
     text = caption(delivery_sentences(summary), entries, points)
-    notes = [*wording.legend(summary), *wording.settings(summary), *wording.limits(summary)]
+    notes: list[str] = [
+        *wording.legend(summary),
+        *wording.settings(summary),
+        *wording.limits(summary),
+    ]
     if gaps := wording.delivery_ending(summary).cause:
         notes.append(gaps)
     return Exhibit(table, text, partial(plot_points, points), typeset, notes)
@@ -165,8 +164,9 @@ def delivery_svg(summary: DeliverySummary) -> str:
 
 def delivery_html(summary: DeliverySummary) -> str:
     """Return the delivery figure with its caption, for a page or a notebook."""
-    excludes = f"<p>The measurement excludes {wording.UNCOVERED}.</p>"
-    return exhibit_html(delivery_exhibit(summary)) + excludes
+    exhibit = delivery_exhibit(summary)
+    text = f"{exhibit.caption} The measurement excludes {wording.UNCOVERED}."
+    return f"{inline_svg(exhibit.plot)}<p>{escape(text)}</p>"
 
 
 # ---- failures ------------------------------------------------------------------------------------

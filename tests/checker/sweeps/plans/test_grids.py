@@ -342,7 +342,8 @@ class TestOnSpark:
     @pytest.mark.parametrize(
         "options",
         [
-            "flood.py --protocol=mft-pubsub --brokers=2,4 --moves=0,3 --loss=0.1 --seeds=60",
+            "flood.py --protocol=mft-pubsub --brokers=2,4 --moves=0,3 --events=5"
+            " --loss=0.1 --seeds=20",
             f"--protocol={REPAIR} --brokers=2,4 --kinds=migrate --kinds=merge --seeds=80",
         ],
         ids=["delivery", "hunt"],

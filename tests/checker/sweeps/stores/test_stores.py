@@ -158,4 +158,4 @@ def test_documented_columns_match_the_schemas():
 def test_the_types_of_the_rows_give_the_stored_schemas():
     # Editing an annotation can change the stored format. Only an added column keeps its version.
     hashes = [signature(*map(str, schema)) for schema in (JOBS, VIOLATIONS, BOOKKEEPING)]
-    assert hashes == ["cc7d3ea03e313186", "a453b5e849859159", "13bb4a66fb9f9f1d"]
+    assert hashes == ["0a2b4356a1383505", "a453b5e849859159", "13bb4a66fb9f9f1d"]

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from roamcheck.checker.core.results.result import PropertyName
     from roamcheck.checker.papers.variants.variant import ProtocolChoice
     from roamcheck.checker.probability.rates import Loss
-    from roamcheck.checker.questions.sweeps import Axis
+    from roamcheck.checker.questions.sweeps import Axis, SizeAxis
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -35,13 +35,13 @@ class CommonKeywords(TypedDict, total=False):
     params: Mapping[str, object] | None
     seconds: float | None
     nodes: Sizes | None
+
+
+class LocalKeywords(CommonKeywords, total=False):
     brokers: Sizes | None
     subscribers: Sizes | None
     moves: Sizes | None
     kinds: Sequence[str] | None
-
-
-class LocalKeywords(CommonKeywords, total=False):
     first: bool
     world: str | None
     losses: float | Mapping[Any, float] | None
@@ -68,7 +68,6 @@ class ExhaustiveKeywords(TypedDict, total=False):
     resume: bool
     deviations: int | None
     filters: Sizes | None
-    events: Sizes | None
     concurrent_moves: int | None
     pending: int | None
 
@@ -82,6 +81,7 @@ class SamplingKeywords(TypedDict, total=False):
 
 
 class CheckKeywords(LocalKeywords, GateKeywords, ExhaustiveKeywords, total=False):
+    events: Sizes | None
     periods: int | None
     max_depth: int | None
     max_memory: int | None
@@ -113,6 +113,11 @@ class SearchKeywords(LocalKeywords, SamplingKeywords, total=False):
 class SweepKeywords(
     CommonKeywords, GateKeywords, ExhaustiveKeywords, SamplingKeywords, total=False
 ):
+    brokers: SizeAxis
+    subscribers: SizeAxis
+    moves: SizeAxis
+    events: SizeAxis
+    kinds: Sequence[str | Sequence[str]] | None
     out: str | PathLike[str] | None
     seeds: int | Iterable[int] | None
     graph: str | PathLike[str] | nx.Graph[Any] | Mapping[Any, Iterable[Any]] | None

@@ -146,8 +146,6 @@ def main() -> None:
             stdout.finish()  # raises OutputError if output was lost
     except click.exceptions.Exit as done:
         sys.exit(done.exit_code)
-    except click.exceptions.NoArgsIsHelpError as error:
-        exit_with(ExitCode.USAGE, f"error: missing command; see {command_path(error)} --help")
     except click.ClickException as error:
         reason = " ".join(error.format_message().split()).rstrip(".")
         exit_with(ExitCode.USAGE, f"error: {reason}; see {command_path(error)} --help")
@@ -187,6 +185,8 @@ class LazyGroup(click.Group):
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
         """Reject empty arguments: an empty folder name would mean the working directory."""
+        if not args:  # click 8.1 would print the help and exit with 0
+            raise click.UsageError("missing command", context)
         for previous, argument in pairwise(["", *args]):
             # An empty value is either a whole argument, or the end of one such as `--out=`.
             if not argument or re.fullmatch(r"--[\w-]+=", argument):

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from roamcheck.simulator.timing import Span
 
 
-class Seconds(click.ParamType["Span"]):
+class Seconds(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
     """A duration such as 20ms, or a range such as 5-50ms from which one is drawn."""
 
     name = "span"

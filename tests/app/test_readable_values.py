@@ -1,6 +1,7 @@
 """How traces show values, shared objects, choices and the node for which a property fails."""
 
 import re
+import time
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -112,6 +113,19 @@ def test_value_is_shown_as_its_author_would(message, text, monkeypatch):
         f"a = Keeper(last={text})",
     ]
     assert change_lines(trace.steps[0], trace.system.presenter) == [f"a: last: None → {text}"]
+
+
+def test_a_pause_changes_no_text(monkeypatch):
+    def paused(value):
+        time.sleep(0.1)
+        return repr(value)
+
+    monkeypatch.setattr(readable, "MAX_REPR_SECONDS", 0.05)
+    monkeypatch.setattr(readable, "SLOW_CLASSES", set())
+    monkeypatch.setattr(readable, "repr", paused, raising=False)
+    assert [readable.readable_repr(Own()) for _ in range(2)] == [r"<own\x1b>"] * 2
+    monkeypatch.setattr(readable, "MAX_REPR_SECONDS", -1)
+    assert readable.readable_repr((2, 2, "a", "a")) == "(2, 2, 'a', 'a')"
 
 
 def test_stored_texts_keep_their_wording():

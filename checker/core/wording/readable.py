@@ -10,6 +10,7 @@ printed in full at only one of them, its *home*.
 
 from __future__ import annotations
 
+import gc
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -18,7 +19,8 @@ from dataclasses import fields
 from enum import Enum
 from io import StringIO
 from itertools import pairwise
-from time import monotonic
+from math import inf
+from time import thread_time
 from typing import Any, NamedTuple
 from weakref import WeakSet
 
@@ -37,7 +39,7 @@ from roamcheck.nodes.values.identity import SCALARS
 from .paths import prefixes
 from .published import message_kind, message_text
 
-MAX_REPR_SECONDS = 0.5
+MAX_REPR_SECONDS = 0.5  # of CPU time, so that a busy machine prints the same text
 MAX_TEXT = 4_000  # the most characters kept of one value's repr
 # A `__repr__` from these packages is not used. It lists the fields, as `ReadablePrinter` does, but
 # prints enums as `<Status.READY: 1>` and leaves sets unsorted.
@@ -58,26 +60,30 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
     """Return `repr` or `str` of a user's value, or None if that raises or is slow."""
     if type(value) in SLOW_CLASSES:
         return None
-    deadline = monotonic() + MAX_REPR_SECONDS
+    deadline = inf if type(value) in SCALARS else thread_time() + MAX_REPR_SECONDS
 
     def watch(*_: Any) -> Any:
-        if monotonic() > deadline:
+        if thread_time() > deadline:
             raise TooSlow
         return watch
 
     previous = sys.gettrace()
+    was_collecting = gc.isenabled()
     text = None
     # Discard what the method prints, which would corrupt output such as JSON.
     with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
         try:
+            gc.disable()  # a collection of a large heap would be blamed on the method
             sys.settrace(watch)
             text = method(value)
         except (Exception, SystemExit, TooSlow):  # a bad repr must not lose a counterexample
             pass
         finally:
             sys.settrace(previous)
-    if monotonic() > deadline:
-        SLOW_CLASSES.add(type(value))
+            if thread_time() > deadline:
+                SLOW_CLASSES.add(type(value))
+            if was_collecting:
+                gc.enable()
     return escape_controls(ADDRESS.sub("", text[:MAX_TEXT])) if text else None
 
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import linecache
 import traceback
+from collections.abc import Iterator
 from pathlib import Path
+from types import FrameType
 from typing import NamedTuple
 
 import roamcheck
@@ -17,6 +19,7 @@ PACKAGE_FOLDER = Path(roamcheck.__file__).parent
 SERVER_FOLDER = PACKAGE_FOLDER / "server"
 ASYNCIO_FOLDER = Path(traceback.__file__).with_name("asyncio")  # without importing it
 INDENT = " " * 8
+MAX_CHAIN = 6  # the most causes that are shown; a loop of retries may chain hundreds
 
 
 class UserCodeError(ModelError):
@@ -53,7 +56,10 @@ def original(error: BaseException) -> BaseException:
 def summarize(error: BaseException) -> str:
     """Return the exception's type and message on one line."""
     name = type(original(error)).__name__
-    message = " ".join(str(original(error)).split())
+    try:
+        message = " ".join(str(original(error)).split())
+    except Exception:  # a bad `__str__` must not lose a counterexample
+        message = ""
     return f"{name}: {message}" if message else name
 
 
@@ -64,6 +70,40 @@ def user_frames(error: BaseException) -> list[str]:
         for frame in tested_frames(error)
     )
     return list(dict.fromkeys(lines))
+
+
+def chain_lines(error: BaseException) -> list[str]:
+    """Return indented lines on each exception that led to `error`, the original one last."""
+    parts = [
+        [f"{INDENT}{relation} {summarize(earlier)}", *user_frames(earlier)]
+        for relation, earlier in chain_of(original(error))
+    ]
+    if len(parts) > MAX_CHAIN:
+        parts[MAX_CHAIN - 2 : -1] = [[f"{INDENT}… {len(parts) - MAX_CHAIN + 1} more exceptions"]]
+    return [line for part in parts for line in part]
+
+
+def chain_of(error: BaseException) -> Iterator[tuple[str, BaseException]]:
+    """Yield the exceptions that Python would print before `error`, each with its relation.
+
+    The chain ends at an exception that the checker or its caller was handling while the user's code
+    ran. That exception has passed through no frame of the tested code that the later ones have.
+    """
+    seen = {id(error)}
+    passed: set[FrameType] = set()
+    while True:
+        passed |= {frame for frame, _ in traceback.walk_tb(error.__traceback__)}
+        is_implicit = error.__cause__ is None and not error.__suppress_context__
+        earlier = error.__context__ if is_implicit else error.__cause__
+        if earlier is None or id(earlier) in seen:
+            return
+        shared = (frame for frame, _ in traceback.walk_tb(earlier.__traceback__) if frame in passed)
+        paths = (Path(cell_or_path(frame.f_code.co_filename)) for frame in shared)
+        if is_implicit and earlier.__traceback__ and not any(map(is_shown, paths)):
+            return
+        yield "while handling" if is_implicit else "caused by", earlier
+        seen.add(id(earlier))
+        error = earlier
 
 
 def tested_frames(error: BaseException) -> list[traceback.FrameSummary]:
@@ -92,5 +132,5 @@ def is_shown(path: Path) -> bool:
 
 
 def format_error(error: BaseException) -> str:
-    """Return the exception's summary, followed by the user's traceback."""
-    return "\n".join([summarize(error), *user_frames(error)])
+    """Return the exception's summary, followed by the user's traceback and the causes."""
+    return "\n".join([summarize(error), *user_frames(error), *chain_lines(error)])

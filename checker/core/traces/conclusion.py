@@ -15,7 +15,7 @@ from roamcheck.checker.core.wording.display import display_violation
 from roamcheck.checker.core.wording.paths import excerpt
 from roamcheck.checker.core.wording.readable import fold
 from roamcheck.checker.support.text import escape_controls
-from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, user_frames
+from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, chain_lines, user_frames
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.violation import Violation
@@ -203,11 +203,14 @@ def conclusion(trace: Trace, clip: Callable[[str], str] | None = None) -> list[s
         first, *rest = map(clip, [*reasons, *values])
     else:
         first, *rest = *reasons, *(line for value in values for line in fold(value))
+    traceback = []
+    if (error := trace.error) is not None:
+        cause = trace.exit_cause
+        traceback = [*user_frames(error), *(cause.lines() if cause else chain_lines(error))]
     return [
         f"   {trace.outcome}: {first}".rstrip(),
         *(INDENT + line for line in (*rest, *table_lines(trace))),
-        *(user_frames(trace.error) if trace.error is not None else ()),
-        *(cause.lines() if (cause := trace.exit_cause) else ()),
+        *traceback,
         *([INDENT + remark] if (remark := trace.system.presenter.recurrence(trace)) else ()),
         *(line for note in trace.notes for line in note_lines(note)),
     ]

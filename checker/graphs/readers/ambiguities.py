@@ -17,6 +17,10 @@ from roamcheck.nodes.support.quoting import show
 Rows = Sequence[Sequence[str]]
 NUMBER = re.compile(r"[-+]?\d+(\.\d+)?")
 ADDRESS = re.compile(r"\d+(\.\d+){3}")
+# An attribute such as `delay=5ms`, or a quantity such as `10 Mbit/s` or `delay:5ms`. These names
+# must not match: a key in Base64 that ends with `=`, `host:80`, `5G`, and the hexadecimal `12db`.
+UNIT = r"[sm%]|dB|[kKMG]i?B|(?i:[mnuµμ]s|m?secs?|min|km|dbm|[kmg]?(hz|bps|bits?|b(its?)?/s))"
+ATTRIBUTE_OR_QUANTITY = re.compile(rf"\w ?= ?[^=]|(^|[:\s])[-+]?\d*[.,]?\d+ ?({UNIT})$")
 ID_OR_TIME = "the first column may be an id or a time"
 
 

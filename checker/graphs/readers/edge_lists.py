@@ -17,7 +17,13 @@ import networkx as nx
 
 from roamcheck.nodes.support.quoting import show
 
-from .ambiguities import NUMBER, doubt_without_header, is_symmetric, list_among_names
+from .ambiguities import (
+    ATTRIBUTE_OR_QUANTITY,
+    NUMBER,
+    doubt_without_header,
+    is_symmetric,
+    list_among_names,
+)
 from .headers import begins_with_ends, named_ends
 from .times import with_times
 
@@ -72,6 +78,9 @@ def parse_edge_list(text: str) -> tuple[nx.Graph[str], str | None]:
     if several := list_among_names(pairs):
         doubt = f"{show(several)} may be several nodes"
         advice = "write one link in each line under the header source,target, or rename that node"
+    if odd := next(filter(ATTRIBUTE_OR_QUANTITY.search, spellings.values()), None):
+        doubt = f"{show(odd)} was read as a node, but looks like an attribute or a quantity"
+        advice = "write only two names in each line, with a space between them, or rename that node"
     if whole_name := name_cut_by_comment(text, links):
         doubt = f"{show(whole_name)} may be one name, but its end was read as a comment"
         advice = "put such names in double quotes, and comments on lines of their own"

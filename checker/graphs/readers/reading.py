@@ -42,6 +42,13 @@ OTHER_FORMATS = {
     "Pajek": (r"\*vertices\s+\d", "read_pajek"),
     "LEDA": (r"LEDA\.GRAPH", "read_leda"),
 }
+# Lines that explain why a file could not be parsed. A list in JSON, such as [null], is no section.
+FOREIGN_LINES = {
+    r"```|~~~": "is a Markdown fence; save only the text between the fences",
+    r"\[\[?(?!null|true|false)[^\W\d][^][=,]*\]\]?\s*([#;].*)?$": (
+        "begins a section, as in INI or TOML; save only the links"
+    ),
+}
 
 
 def read_topology(source: object) -> Topology:
@@ -51,7 +58,7 @@ def read_topology(source: object) -> Topology:
     try:
         if isinstance(source, str | os.PathLike):
             where = printable(os.fspath(source))
-            graph, guess = parse(decode(read_bytes(Path(source))))
+            graph, guess = parse_or_explain(decode(read_bytes(Path(source))))
         else:
             graph = as_networkx(source)
         guess = with_times(guess, keys_in([data for *_, data in graph.edges(data=True)]))
@@ -96,6 +103,18 @@ def decode(data: bytes) -> str:
     if "\0" in text or "\ufffd" in text:
         raise ValueError(f"is not text in a known encoding; save it in UTF-8, as {FORMATS}")
     return unicodedata.normalize("NFC", re.sub("[\ufeff\u200b\x1a]", "", text))
+
+
+def parse_or_explain(text: str) -> tuple[nx.Graph[Any], str | None]:
+    """Call `parse`. If it fails on a text with one of `FOREIGN_LINES`, blame that line."""
+    try:
+        return parse(text)
+    except (ValueError, csv.Error):
+        for number, line in enumerate(text.splitlines(), 1):
+            for start, problem in FOREIGN_LINES.items():
+                if re.match(start, line.strip()):
+                    raise ValueError(f"line {number} {problem}, as {FORMATS}") from None
+        raise
 
 
 def parse(text: str) -> tuple[nx.Graph[Any], str | None]:

@@ -6,16 +6,27 @@ axis, and leaves the assumptions to a comment in the LaTeX table.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain, product
 
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.sweeps.plans.hunts.bases import original_number
-from roamcheck.checker.sweeps.plans.hunts.workloads import SIZE_AXES, curve_of, varied
+from roamcheck.checker.sweeps.plans.hunts.workloads import (
+    SIZE_AXES,
+    curve_of,
+    varied,
+    workload_words,
+)
 from roamcheck.checker.sweeps.report import delivery_wording as wording
 from roamcheck.checker.sweeps.report import hunt_overview
-from roamcheck.checker.sweeps.report.hunt_rates import HIDING, failed_properties, rate_table
+from roamcheck.checker.sweeps.report.hunt_rates import (
+    HIDING,
+    failed_properties,
+    moves_text,
+    rate_table,
+    runs_by_kind,
+)
 from roamcheck.checker.sweeps.report.kinds import DeliverySummary, HuntSummary
 from roamcheck.checker.sweeps.schema import Row
 
@@ -71,7 +82,7 @@ def delivery_exhibit(summary: DeliverySummary) -> Exhibit:
     table: list[Sequence[Cell]] = [(*DELIVERY_COLUMNS, *axes)]
     typeset = [["protocol", *keys, *measures]]
     points = []
-    for cell in chain.from_iterable(wording.curves(summary).values()):
+    for cell in chain.from_iterable(wording.curves(summary)):
         name = names[cell["label"]]
         table.append([name, *delivery_numbers(cell), *(cell["workload"][axis] for axis in axes)])
         if name in drawn:
@@ -80,11 +91,8 @@ def delivery_exhibit(summary: DeliverySummary) -> Exhibit:
             numbers = [texts[measure].replace("-", "\u2212") for measure in measures]
             typeset.append([drawn[name], *(texts[key] for key in keys), *numbers])
     text = caption(delivery_sentences(summary), entries, points)
-    notes: list[str] = [
-        *wording.legend(summary),
-        *wording.settings(summary),
-        *wording.limits(summary),
-    ]
+    notes: list[str] = [*wording.legend(summary), *wording.settings(summary)]
+    notes += wording.limits(summary)
     if gaps := wording.delivery_ending(summary).cause:
         notes.append(gaps)
     return Exhibit(table, text, partial(plot_points, points), typeset, notes)
@@ -124,7 +132,7 @@ def delivery_points(curve: str, cell: Row, axes: Iterable[str]) -> list[Point]:
     return [Point(curve, place, measure, each) for measure, each in estimates.items()]
 
 
-def delivery_sentences(summary: DeliverySummary) -> list[str]:
+def delivery_sentences(summary: DeliverySummary) -> Iterator[str]:
     asked = summary.asked
     axes = varied(asked["configurations"])
     runs = wording.run_counts(summary.cells) if summary.cells else "no runs"
@@ -132,17 +140,14 @@ def delivery_sentences(summary: DeliverySummary) -> list[str]:
     rate = f"{wording.rate_text(asked['rates'][0])} " if len(asked["rates"]) == 1 else ""
     radio = f"{asked['radios'][0]} " if len(asked["radios"]) == 1 else ""
     loss = f"{rate}{radio or 'radio '}loss" if any(asked["rates"]) else "no loss"
-    sentences = [
-        f"Events delivered and median messages, with 95% intervals except at 100% ({runs} each).",
-        f"Runs have {', '.join([*fixed, loss])}.",
-    ]
+    yield f"Events delivered and median messages, with 95% intervals except at 100% ({runs} each)."
+    yield f"Runs have {', '.join([*fixed, loss])}."
     if kinds := ", ".join(MOVE_NAMES.get(kind, kind) for kind in asked["kinds"]):
-        sentences.append(f"Moves ({kinds}) wait for quiescence.")
+        yield f"Moves ({kinds}) wait for quiescence."
     if wording.is_unclaimed(summary):
-        sentences.append(f"{wording.UNCLAIMED.capitalize()}.")
+        yield f"{wording.UNCLAIMED.capitalize()}."
     if summary.failed_runs or summary.missing_seeds:
-        sentences.append("Some runs are missing.")
-    return sentences
+        yield "Some runs are missing."
 
 
 def protocol_names(summary: DeliverySummary) -> dict[str, str]:
@@ -187,7 +192,7 @@ def failures_exhibit(summary: HuntSummary) -> Exhibit:
         curve = curve_of(hunt)
         place = {axis: hunt["workload"][axis] for axis in axes}
         share = Estimate(*percentages(rate, "rate"))
-        numbers = [rate["searches"], rate["violated"], *share, hunt["runs_with_kinds"]]
+        numbers = [rate["searches"], rate["violated"], *share, moves_text(hunt)]
         table.append([curve, *place.values(), name, *numbers])
         if "kinds" in place:
             place["kinds"] = kinds_label(summary, place["kinds"])
@@ -195,36 +200,30 @@ def failures_exhibit(summary: HuntSummary) -> Exhibit:
             points.append(Point(drawn[curve], place, "runs that fail (%)", share, name))
     rates = rate_table(summary)
     rows = [[drawn.get(curve, curve), *rest] for curve, *rest in rates.rows]
-    text = caption(failure_sentences(summary), entries, points)
-    notes = [rates.title, *hunt_overview.bounds(summary)]
+    text = caption(failure_sentences(summary, rates.title), entries, points)
+    notes = hunt_overview.bounds(summary)
     return Exhibit(table, text, partial(plot_points, points), [rates.columns, *rows], notes)
 
 
 def kinds_label(summary: HuntSummary, kinds: str) -> str:
-    """Return the kinds of move, with the number of runs that made one of them: "merge (11)".
+    """Return the kinds of move, each with the number of runs that made it: "merge (11)".
 
     If the cells with these kinds differ in that number, the label has a range.
     """
-    hunts = [hunt for hunt in summary.hunts if hunt["workload"]["kinds"] == kinds]
-    counts = [hunt["runs_with_kinds"] or 0 for hunt in hunts]
-    ends = dict.fromkeys(map(str, (min(counts), max(counts))))
-    return f"{kinds} ({'–'.join(ends)})"
+    cells = [runs_by_kind(hunt) for hunt in summary.hunts if hunt["workload"]["kinds"] == kinds]
+    labels = []
+    for kind in cells[0]:
+        fewest, *others = sorted({runs[kind] for runs in cells})
+        labels.append(f"{kind} ({fewest}–{others[-1]})" if others else f"{kind} ({fewest})")
+    return ",".join(labels)
 
 
-def failure_sentences(summary: HuntSummary) -> list[str]:
+def failure_sentences(summary: HuntSummary, title: str) -> Iterator[str]:
     axes = varied(summary.hunts)
-    runs = wording.run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
-    workload = summary.hunts[0]["workload"]
-    fixed = [name for name in workload if name not in axes and name != "kinds"]
-    sizes = ", ".join(f"{name}={workload[name]}" for name in fixed)
-    facts = f"{runs} each; {sizes}" if sizes else f"{runs} each"
-    has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
-    verb = "violate or may violate" if has_suspects else "violate"
-    sentences = [
-        f"Runs that {verb} each property, with 95% Wilson intervals ({facts}).",
-        HIDING,
-        "Moves are aimed at races.",
-    ]
+    yield f"{title}."
+    fixed = [name for name in summary.hunts[0]["workload"] if name not in (*axes, "kinds")]
+    if fixed:
+        yield f"Runs have {', '.join(workload_words(summary.hunts[0], fixed))}."
+    yield f"{HIDING} Moves are aimed at races."
     if "kinds" in axes:
-        sentences.append("Parentheses count the runs that made such a move.")
-    return sentences
+        yield "Parentheses beside a kind count the runs that made that move."

@@ -116,10 +116,14 @@ def test_failures_count_the_runs_that_made_each_move(tmp_path):
     options = "--protocol=mft-pubsub-r --brokers=3 --moves=3 --seeds=6"
     record, _ = swept(tmp_path, f"{options} --kinds=merge --kinds=link-down,merge")
     exhibit = grid_figures.failures_exhibit(HuntSummary(record))
-    merged = [hunt["runs_with_kinds"] for hunt in record["hunts"]]
-    assert 0 < merged[0] < 6
+    alone, both = (hunt["runs_with_move"] for hunt in record["hunts"])
+    assert 0 < alone["merge"] < 6
     rows = csv.DictReader(exhibits.csv_table(exhibit.table).splitlines())
-    assert [int(row["runs with the move"]) for row in rows] == merged
-    assert exhibit.plot().axes[0].get_xticklabels()[0].get_text() == f"merge ({merged[0]})"
+    counts = [f"{alone['merge']}", f"{both['link-down']}, {both['merge']}"]
+    assert [row["runs with the move"] for row in rows] == counts
+    assert [label.get_text() for label in exhibit.plot().axes[0].get_xticklabels()] == [
+        f"merge ({alone['merge']})",
+        f"link-down ({both['link-down']}),\nmerge ({both['merge']})",
+    ]
     assert len(exhibit.caption.split()) <= 60
     assert any("world real" in note for note in exhibit.notes)

@@ -16,10 +16,16 @@ from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report import hunt_overview
 from roamcheck.checker.sweeps.report.hunt_comparison import ANY
 from roamcheck.checker.sweeps.report.hunt_grid import pooled
-from roamcheck.checker.sweeps.report.hunt_overview import CauseGroup, Discoveries, Outcome
+from roamcheck.checker.sweeps.report.hunt_overview import (
+    CauseGroup,
+    Discoveries,
+    Outcome,
+    failure_table,
+    size_table,
+)
 from roamcheck.checker.sweeps.report.hunt_rates import rate_table
 from roamcheck.checker.sweeps.report.kinds import HuntSummary
-from roamcheck.checker.sweeps.report.overview import Row, with_rate
+from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.spec.readings import READINGS
 
 from .causes import MAX_DRAWN_CAUSES, Traces, failure_text
@@ -55,15 +61,16 @@ def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
     sections = {
         "Errors": errors(summary),
         "What broke": "".join(cause_lists(broken, traces, opens_first=True)),
-        "Costs": "".join(cost_section(summary)),
+        "Costs": "".join(cost_section(by_cell)),
         "Other causes" if broken else "Causes": "".join(cause_lists(others, traces, not broken)),
         "Convergence": convergence_section(summary),
         "When to stop": when_to_stop(summary),
     }
     is_grid = bool(varied(by_cell.hunts))
-    tables = [hunt_overview.coverage_table(summary)] if is_grid else hunt_overview.tables(summary)
-    for title, columns, rows, remark in (each for each in tables if each.rows):
-        sections[title.capitalize()] = text_table(columns, rows) + note(remark)
+    tables = [] if is_grid else [failure_table(summary), size_table(summary)]
+    for title, columns, rows, remark in (*tables, hunt_overview.coverage_table(summary)):
+        if rows:
+            sections[title.capitalize()] = text_table(columns, rows) + note(remark)
     sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(by_cell))
     runs = plural(sum(hunt["seeds"] for hunt in by_cell.hunts), "run")
     steps = plural(sum(hunt["steps"] for hunt in by_cell.hunts), "step")
@@ -99,15 +106,9 @@ def headline(hunts: Sequence[Row]) -> str:
 
 
 def rates_by_cell(summary: HuntSummary) -> str:
-    """Return the shares of failing runs by workload. Only a group's first row has its keys."""
+    """Return the table of the shares of failing runs by workload."""
     title, columns, rows, remark = rate_table(summary)
-    keys = columns.index("property")
-    cells = []
-    for row in rows:
-        if row[keys] == ANY:
-            cells.append([f"<b>{escape(text)}</b>" for text in row])
-        else:
-            cells.append([""] * keys + [*map(escape, row[keys:])])
+    cells = [[*map(escape, row)] for row in rows]
     return f"<h3>{escape(title)}</h3>{table(columns, cells, is_whole=True)}{note(remark)}"
 
 
@@ -115,13 +116,12 @@ def failure_rates(summary: HuntSummary) -> str:
     """Return a bar for each configuration: the fraction of failing seeds, with a 95% interval."""
     rows = []
     for hunt in hunt_overview.failures_first(summary):
-        if seeds := hunt["seeds"] - hunt["errors"]:
-            rate = with_rate({"violated": hunt["cut_short"], "searches": seeds})
+        if rate := hunt["rates"].get(ANY):
             style = ";".join(f"--{name}:{rate[name]:.1%}" for name in ("low", "rate", "high"))
             digits = max(0, -floor(log10(100 * rate["high"])))  # "0%–0%" would claim a proof
             rows.append(
                 f'<b>{escape(hunt["label"])}</b><div class="share" style="{style}"></div>'
-                f"<span>{hunt['cut_short']:,} of {plural(seeds, 'seed')} fail"
+                f"<span>{hunt['cut_short']:,} of {plural(rate['searches'], 'seed')} fail"
                 f" (95% interval: {rate['low']:.{digits}%}–{rate['high']:.{digits}%})</span>"
             )
     return f'<div class="shares">{"".join(rows)}</div>'

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.traces.news import grouped
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.nodes.errors import RoamcheckError
@@ -61,11 +62,9 @@ def change_lists(summary: CheckSummary) -> Iterator[ChangeList]:
     varied = overview.varied_settings(summary)
     entries: dict[str, list[Entry]] = {}
     for change in TITLES:
-        alike: dict[tuple[str, ...], list[Row]] = {}
-        for row in comparison[change]:
-            alike.setdefault(overview.configuration_key(row), []).append(row)
+        alike = grouped(comparison[change], overview.configuration_key)
         entries[change] = sorted(
-            (Entry(entry_name(rows[0], varied), rows) for rows in alike.values()),
+            (Entry(entry_name(rows[0], varied), rows) for rows in alike),
             key=lambda entry: overview.natural_order(entry.name),
         )
     for is_required in (True, False):

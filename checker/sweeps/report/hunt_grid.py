@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from operator import itemgetter
 
+from roamcheck.checker.core.traces.news import grouped
 from roamcheck.checker.sweeps.plans.hunts.bases import original_number
 from roamcheck.checker.sweeps.plans.hunts.workloads import curve_of, varied, workload_words
 from roamcheck.checker.sweeps.schema import Row
@@ -64,22 +66,20 @@ def pooled(summary: HuntSummary) -> HuntSummary:
         numbers = [cell["number"] for cell in cells]
         base = curves.get(cells[0]["base_label"], cells[0]["base"])
         names = {"number": numbers[0], "label": label, "base_label": base}
-        hunts.append(merged_cells(cells) | names | {"cost": summary.pooled_costs.get(label)})
-        groups: dict[tuple[object, ...], list[Row]] = {}
-        for cause in summary.causes:
-            if cause["number"] in numbers:
-                cell = " ".join(workload_words(summary.hunts[cause["number"]], axes))
-                key = cause["cause"], cause["suspected"], cause["blame"]
-                groups.setdefault(key, []).append(cause | names | {"cell": cell})
-        causes += sorted(map(merged_causes, groups.values()), key=cause_order)
+        hunts.append(merged_cells(cells) | names)
+        own = [cause for cause in summary.causes if cause["number"] in numbers]
+        groups = grouped(own, itemgetter("cause", "suspected", "blame"))
+        for cause in sorted(map(merged_causes, groups), key=cause_order):
+            cell = " ".join(workload_words(summary.hunts[cause["number"]], axes))
+            causes.append(cause | names | {"cell": cell})
     return HuntSummary(summary, hunts=hunts, causes=causes)
 
 
 def merged_cells(cells: Sequence[Row]) -> Row:
     """Return the totals of one protocol's cells, with the keys of a cell."""
-    # Failure rates are compared only cell by cell. The cells reuse the seeds, so their runs are
-    # not independent, as the test of a difference assumes.
-    hunt = cells[0] | {"cells": cells, "workload": None, "comparison": None}
+    # Failure rates and costs are compared only cell by cell. The cells reuse the seeds, so their
+    # runs are not independent, as the tests of a difference assume.
+    hunt = cells[0] | {"cells": cells, "workload": None, "comparison": None, "cost": None}
     hunt |= {key: sum(cell[key] for cell in cells) for key in (*SUMS, "shrunk")}
     hunt |= {key: shared([cell[key] or [] for cell in cells]) for key in SHARED}
     hunt["notes"] = sorted({text for cell in cells for text in cell["notes"]})
@@ -91,20 +91,17 @@ def merged_cells(cells: Sequence[Row]) -> Row:
         never = shared([each["never"] for each in covered])
         lines = covered[0]["lines"]
         hunt["coverage"] = {"lines": lines, "passed": lines - len(never), "never": never}
-    kinds: dict[tuple[object, ...], list[Row]] = {}
-    for kind in (kind for cell in cells for kind in cell["failures"]):
-        kinds.setdefault((kind["property"], kind["conjunct"], kind["suspected"]), []).append(kind)
-    hunt["failures"] = [added_up(each, "seeds", "leading_seeds") for each in kinds.values()]
+    failures = (kind for cell in cells for kind in cell["failures"])
+    kinds = grouped(failures, itemgetter("property", "conjunct", "suspected"))
+    hunt["failures"] = [added_up(each, "seeds", "leading_seeds") for each in kinds]
     return hunt
 
 
 def merged_causes(causes: Sequence[Row]) -> Row:
     """Return one cause from its entries in several cells, with the best of their examples."""
     ranked = sorted(causes, key=lambda row: (row["base_outcome"] != "holds", row["steps"]))
-    cause = added_up(ranked)
-    cause["properties"] = sorted({name for row in causes for name in row["properties"]})
-    cause["shrunk_with_move"] = sum((Counter(row["shrunk_with_move"]) for row in causes), Counter())
-    return cause
+    properties = sorted({name for row in causes for name in row["properties"]})
+    return added_up(ranked) | {"properties": properties}
 
 
 def added_up(rows: Sequence[Row], *counts: str) -> Row:

@@ -7,8 +7,10 @@ the figures share the table.
 from __future__ import annotations
 
 from collections import Counter
+from itertools import chain
 from math import ceil, floor, log10
 
+from roamcheck.checker.core.traces.news import grouped
 from roamcheck.checker.papers.enumeration.space import protocol_move
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.schema import Row
@@ -38,14 +40,15 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
     across = max(axes, key=lambda name: len(axes[name]))
     others = [name for name in axes if name != across]
     shown = distinct_cells(summary)
-    groups: dict[tuple[str, ...], list[Row]] = {}  # each has its cells in the order of the columns
-    for label, cells in shown.items():
-        for cell in cells:
-            keys = label, *(cell["workload"][name] for name in others)
-            groups.setdefault(keys, []).append(cell)
     names = failed_properties(summary) if by_property else [ANY]
+
+    def row_keys(cell: Row) -> tuple[str, ...]:
+        return cell["curve"], *(cell["workload"][name] for name in others)
+
     rows = []
-    for keys, cells in groups.items():
+    # Each group has its cells in the order of the columns.
+    for cells in grouped(chain.from_iterable(shown.values()), row_keys):
+        keys = row_keys(cells[0])
         for name in names:
             if name == ANY or any(seeds_by_property(cell)[name] for cell in cells):
                 rows.append([*keys, name, *(rate_text(cell, name) for cell in cells)])
@@ -54,31 +57,28 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
     runs = run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
     has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
     subject = "Failing or suspected runs" if has_suspects else "Failing runs"
-    title = f"{subject} by {across}, in % of {runs} (95% interval)"
+    title = f"{subject} by {across}, in % of {runs} (95% Wilson interval)"
     note = HIDING
     if repeats := [label for label in cell_numbers(summary.hunts) if label not in shown]:
         note += f" Left out, since the readings change no run: {'; '.join(repeats)}."
     return Table(title, ["protocol", *others, "property", *axes[across]], rows, note)
 
 
-def asked_moves(hunt: Row) -> list[str]:
-    """Return the move of each kind that the cell was given with `--kinds`, if any.
+def runs_by_kind(hunt: Row) -> dict[str, int]:
+    """Return how many runs made each kind of move that the cell was given with `--kinds`.
 
+    A share says little without this, since a run may never get the chance: a merge needs two trees.
     The rows name moves as a scenario does. So both kinds of crash are a "crash", and the move of a
     subscriber or a publisher begins with a "detach".
     """
-    kinds = (hunt["workload"] or {}).get("kinds")
-    if kinds is None:
-        return []
-    return ["detach" if k == "publisher-move" else protocol_move(k) for k in kinds.split(",")]
+    kinds = hunt["workload"]["kinds"].split(",") if "kinds" in hunt["workload"] else []
+    moves = {kind: "detach" if kind == "publisher-move" else protocol_move(kind) for kind in kinds}
+    return {kind: hunt["runs_with_move"].get(move, 0) for kind, move in moves.items()}
 
 
 def moves_text(hunt: Row) -> str:
-    """Return how many runs made each of the `asked_moves`, such as "30, 11".
-
-    A share says little without this, since a run may never get the chance: a merge needs two trees.
-    """
-    return ", ".join(f"{hunt['runs_with_move'].get(move, 0):,}" for move in asked_moves(hunt))
+    """Return the numbers of `runs_by_kind`, such as "30, 11"."""
+    return ", ".join(map(str, runs_by_kind(hunt).values()))
 
 
 def rate_text(hunt: Row, name: str) -> str:

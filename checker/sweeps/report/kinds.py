@@ -81,7 +81,6 @@ class ProbabilitySummary(CheckSummary):
 
 class HuntSummary(Summary):
     hunts: list[Row]  # one for each configuration
-    pooled_costs: Row  # only if the workload varies: by variant, its costs under all workloads
 
 
 class ScopeSummary(Summary):

@@ -19,7 +19,7 @@ from roamcheck.checker.sweeps.schema import Row
 
 # The columns of query results that SQLite has no type for.
 JSON_COLUMNS = frozenset(
-    {"params", "fault_model", "cause_readings", "cause_functions", "traces", "pair", "shrunk_moves"}
+    {"params", "fault_model", "cause_readings", "cause_functions", "traces", "pair"}
 )
 BOOLEAN_COLUMNS = frozenset({"searched", "promised", "complete", "bounded", "passes_strict"})
 

@@ -92,7 +92,7 @@ BRIEF_HUNT_LAYOUT = Layout(
         *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
         *("cause_key", "cause_text", "cause_readings", "traces", "pair"),
         *("cause_functions", "base_outcome", "blame", "nodes", "graph", "links", "place"),
-        *("convergence", "result", "fails_with", "passes_with", "move_counts", "shrunk_moves"),
+        *("convergence", "result", "fails_with", "passes_with", "move_counts"),
     ),
     {
         "work": Tally(

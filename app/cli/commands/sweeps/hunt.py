@@ -70,7 +70,7 @@ def print_hunt(
     if varied(hunts):  # the JSON of a grid has its table too
         summary = brief_summary(store)
         for hunt, cell in zip(hunts, summary.hunts, strict=True):
-            hunt |= {key: cell[key] for key in ("rates", "runs_with_move", "runs_with_kinds")}
+            hunt |= {key: cell[key] for key in ("rates", "runs_with_move")}
     lines.add({**total, "hunts": hunts, **verdict.to_json(), "seconds": round(seconds, 3)})
     lines.close()
     if not lines.quiet:

@@ -19,7 +19,7 @@ from roamcheck.checker.verdicts.ending import Ending
 
 from .tables import page_width, table_lines
 
-# The labels of the facts that move above the table if the screen is too short.
+# The labels of the facts that go above the table.
 MOVABLE = ("base", "untested", "note", "judged", "exercised", "each run", "moves", "assumes")
 LATER_ROWS = 2  # the callers add the exit code and a command to the closing block
 
@@ -27,32 +27,22 @@ LATER_ROWS = 2  # the callers add the exit code and a command to the closing blo
 def print_rates(summary: Summary | None, ending: Ending) -> Ending:
     """Print the shares of failing runs if the workload varies. Return what is left of `ending`.
 
-    If the table and the closing block overflow the screen, the bounds and assumptions move above
-    the table. If that is not enough, a table without the rows of single properties follows it.
+    To make room, the bounds and assumptions go above the table. If the table and the closing block
+    still overflow the screen, a table without the rows of single properties follows it.
     """
     if not isinstance(summary, HuntSummary) or not varied(summary.hunts):
         return ending
-
-    def fits(table: list[str], ending: Ending) -> bool:
-        return height([*table, *closing_lines(ending)]) + LATER_ROWS <= SCREEN_ROWS
-
-    table = rate_lines(rate_table(summary))
     facts = [as_fact(fact) for fact in ending.facts if fact != CUT_SHORT]  # the table says it
-    ending = ending._replace(facts=facts)
-    above = []
     # With -v, the closing block would print its details between the table and the verdict.
-    moved = [fact for fact in facts if fact.is_detail and report.is_verbose()]
-    if not fits(table, ending):
-        moved += (fact for fact in facts if fact.label in MOVABLE and not fact.is_detail)
-        facts.append(Fact("see above", "for the bounds and assumptions, which would not fit here"))
+    moved = [f for f in facts if (report.is_verbose() if f.is_detail else f.label in MOVABLE)]
+    facts.append(Fact("see above", "for the bounds and assumptions"))
     ending = ending._replace(facts=[fact for fact in facts if fact not in moved])
-    if moved:
-        above += ["", *outcome_lines(moved)]
+    table = rate_lines(rate_table(summary))
+    lines = ["", *outcome_lines(moved), "", *table]
     brief = rate_lines(rate_table(summary, by_property=False))
-    if not fits(table, ending) and brief != table:
-        above += ["", *table]
-        table = brief
-    for line in (*above, "", *table):
+    if height([*table, *closing_lines(ending)]) + LATER_ROWS > SCREEN_ROWS and brief != table:
+        lines += ["", *brief]
+    for line in lines:
         report.say(line)
     return ending
 

@@ -77,8 +77,6 @@ def test_the_shares_and_moves_agree_with_the_rows(grid):
             assert abs(failed / 3 - end) == pytest.approx(1.96 * error, abs=1e-3)
         made = [{move for move, count in row["move_counts"] if count} for row in own]
         assert +Counter(hunt["runs_with_move"]) == Counter(m for each in made for m in each)
-        asked = {*hunt["workload"]["kinds"].replace("client-move", "detach").split(",")}
-        assert hunt["runs_with_kinds"] == sum(bool(each & asked) for each in made)
 
 
 def test_the_last_screen_has_the_table_and_the_verdict(grid):

@@ -13,6 +13,7 @@ import pickle
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from enum import Enum
 from functools import _lru_cache_wrapper, cached_property, lru_cache
@@ -33,6 +34,9 @@ from .failures import ShippingError
 from .workspace import ProjectLayout, ShippedProject, open_workspace
 
 NOT_COPIED = {"__builtins__", "__loader__", "__spec__", "__cached__", "__warningregistry__"}
+# The functions of cloudpickle that create a class. The last argument but one is the class's id.
+CLASS_MAKERS = ("_make_skeleton_class", "_make_skeleton_enum")
+is_restoring = ContextVar("is_restoring", default=False)  # whether `restore` is unpickling
 
 
 @dataclass(frozen=True, repr=False)
@@ -43,8 +47,12 @@ class PickledObject:
     bundle: Bundle  # the modules that the code imports when it runs, and its data files
     digest: str
 
-    def restore(self) -> tuple[Any, ShippedProject]:
-        """Return the unpickled object, and the project under whose `imports()` it must run."""
+    def restore(self, has_own_classes: bool = False) -> tuple[Any, ShippedProject]:
+        """Return the unpickled object, and the project under whose `imports()` it must run.
+
+        If this process already has a class of the pickle, cloudpickle reuses it, and overwrites its
+        attributes with the pickled ones. With `has_own_classes`, the object gets new classes.
+        """
         workspace = open_workspace(self.bundle)
         cwd = self.bundle.cwd
         # An object has no model file, so the driver's working directory stands in for one.
@@ -58,7 +66,14 @@ class PickledObject:
                 path = workspace.path(os.fsdecode(driver_path))
                 return path if is_text else Path(path)
 
+            def find_class(self, module: str, name: str) -> Any:
+                found = super().find_class(module, name)
+                if has_own_classes and name in CLASS_MAKERS:
+                    return lambda *arguments: found(*arguments[:-2], None, arguments[-1])
+                return found
+
         with project.imports():
+            token = is_restoring.set(True)
             try:
                 # `modules` maps names to the user's modules that were copied into the pickle.
                 # `class_names` maps each copied class to its qualified name.
@@ -67,6 +82,8 @@ class PickledObject:
                 raise ShippingError(
                     f"cannot unpickle the model on an executor: {summarize(error)}"
                 ) from None
+            finally:
+                is_restoring.reset(token)
         for cls, name in class_names.items():  # traces show these names, but cloudpickle drops them
             cls.__qualname__ = name
         project.modules |= modules

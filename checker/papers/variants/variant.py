@@ -183,21 +183,26 @@ MAX_RESTORED = 16
 def restore_variant(digest: str, pickled: PickledObject) -> Variant:
     """Return the variant of a pickle. The process that made the pickle reuses its own objects.
 
-    A sweep unpickles its jobs on the driver too. There, cloudpickle would overwrite the methods of
-    the user's classes with copies that have their own globals. That would change the variant's
-    digest, and hide later changes of those globals from the methods.
+    If those are gone or have changed, the variant gets its own copies of the user's classes.
+    Otherwise cloudpickle would overwrite the originals' methods with ones that read the pickled
+    globals, and so change every other variant that uses those classes.
     """
+    from roamcheck.checker.cluster.pickling import is_restoring
+
     key = digest + pickled.digest
     local = _sent.get(key)
     if local is not None and local.present_code() == local.shipped_code:
         return local
-    # On an executor, a later pickle of the same classes overwrites their methods in the same way.
+    # A variant within a pickled model must share its classes with the model's code. A later pickle
+    # may overwrite the methods of those classes, so the cached variant is hashed again.
+    is_in_model = is_restoring.get()
+    key += f"-{is_in_model}"
     cached, code = _restored.get(key, (None, ""))
     if cached is not None and cached.present_code() == code:
         return cached
     if len(_restored) >= MAX_RESTORED:
         del _restored[next(iter(_restored))]
-    fields, project = pickled.restore()
+    fields, project = pickled.restore(has_own_classes=not is_in_model)
     restored = Variant(**fields | {"project": project})
     restored.pickles[digest] = Shipment(pickled, restored)
     _restored[key] = restored, restored.present_code()

@@ -257,6 +257,48 @@ def test_an_executor_runs_each_sweep_with_the_globals_of_that_sweep(tmp_path):
     assert passes == [False, True, False]
 
 
+WITH_EVERY_KIND = """
+from enum import Enum
+from roamcheck.spec.state import Subscriber
+
+class Mode(Enum):
+    OPEN = 1
+
+    def has_room(self):
+        return LIMITS[0] > 0
+
+@dataclass(frozen=True)
+class Counting(Subscriber):
+    count: int = 0
+
+def is_open(i: Limited):
+    return Mode.OPEN.has_room()
+
+def make():
+    return variant("mft-pubsub", broker=Limited, subscriber=Counting, always=[has_room, is_open])
+
+protocol = make()
+"""
+
+
+def test_an_old_pickle_changes_no_other_variant(tmp_path):
+    def violated(protocol):
+        return {*roamcheck.check(FAR, protocol=protocol, properties=["has_room", "is_open"]).traces}
+
+    file = tmp_path / "limited.py"
+    file.write_text(SHARED_GLOBAL + WITH_EVERY_KIND)
+    loaded = load_variant(str(file))
+    names = loaded.definition.broker.has_room.__globals__
+    roomy = pickle.dumps(loaded)
+    names["LIMITS"] = [0]
+    full = unpickled_elsewhere(pickle.dumps(loaded))
+    digest = names["make"]().digest()
+    old = pickle.loads(roomy)
+    assert names["make"]().digest() == digest
+    assert violated(names["make"]()) == violated(full) == {"has_room", "is_open"}
+    assert violated(old) == violated(roamcheck.variant(old, name="derived")) == set()
+
+
 def test_proof_is_about_the_variant(mine):
     def verdicts(*protocols):
         output = run("prove", *protocols, "--property", "well-formed", "--json", "-").stdout

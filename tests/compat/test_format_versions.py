@@ -57,6 +57,7 @@ FILES = {
     "probability/1": "0.3.0/odds/grid.jsonl",
     "costs/1": "87839d24/costs.json",
     "comparison/1": "6d496dac/comparison/inputs.json",
+    "comparison/2": "0.13.0/compare.json",
     "evaluation/1": "0.2.0/evaluation/runs.parquet",
     "database/1": "0.2.0/database/roamcheck-database.json",
     "checkpoint 1": "c5a61bd/checkpoint/checkpoint.json",
@@ -144,7 +145,7 @@ REPORTED = {
     "sweep/3": "searched undecided 327 3,128",
     "sweep/4": "mft-pubsub 77 of 93",  # the lines of pseudocode that the hunt reached
     "sweep/5": "sold_once violated 11",
-    "sweep/6": "neighbours_agree in n2-concurrent1. Shrunk to 2 nodes, 2 moves, 3 steps",
+    "sweep/6": "neighbours_agree in n2-concurrent1. The example has 2 nodes, 2 moves, 3 steps",
     "sweep/8": "the limit 65,535",
     "sweep/9": "Radio.sent still grew after 1,102 in a row",
     "sweep/10": "46.9 (0–99.6) mft-pubsub, 43.8% still stored",
@@ -254,7 +255,7 @@ def test_comparison_of_another_release_is_archived_whole(tmp_path):
     before = snapshot(folder)
     command = "compare", "phoenix", "--scenarios=none", "--seconds=0.001", "--out", folder
     assert (roamcheck(*command).returncode, snapshot(folder)) == (2, before)
-    assert roamcheck(*command, "--resume").returncode == 3
+    assert roamcheck(*command, "--resume").returncode == 1  # phoenix lacks some moves
     assert snapshot(folder / "previous-1") == before
 
 

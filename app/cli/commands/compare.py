@@ -39,7 +39,8 @@ def compare(protocol: str, **flags: Any) -> None:
 
     PROTOCOL is a variant's FILE.py, or one of `roamcheck list protocols`. --out is required.
 
-    Exit code: 0 better or same, 1 mixed or worse, 2 bad input, 3 undecided, 130 interrupted.
+    Exit code: 0 better, same or different, 1 mixed or worse, 2 bad input, 3 undecided, 130
+    interrupted.
     """
     question = ask("compare", [protocol], flags)
     assert isinstance(question, Compare)
@@ -82,10 +83,13 @@ def ending_of(result: Comparison, question: Compare) -> Ending:
     alike = f"both fail {tried.both_fail}, both pass {tried.both_pass}, undecided {tried.undecided}"
     if tried.undecided and not result.unfinished:
         alike += f" within {tried.max_states:,} states"
+    # One scenario stands for each property.
+    unpromised = {each.property: named(each) for each in reversed(result.unpromised)}
     rows = [
         ("fixes", first_of([*map(named, result.fixed)])),
         ("breaks", first_of([*map(named, result.broken)])),
         ("base", result.shared_breaks),
+        ("differs", ", ".join(unpromised.values())),
         ("lacks", ", ".join(result.unsupported)),
         ("doubt", first_of(result.doubts) if result.verdict == "undecided" else ""),
         ("never ran", first_of([each.partition(": ")[0] for each in result.unreached])),
@@ -96,8 +100,9 @@ def ending_of(result: Comparison, question: Compare) -> Ending:
         ("partial", f"{', '.join(result.unfinished)}; add --resume" if result.unfinished else ""),
         ("files", os.path.join(str(question.out), "compare.html, .csv, .tex, .pdf, .json")),
     ]
+    has_failed = result.verdict in ("mixed", "worse")
     return Ending(
-        Word.of(result.exit_code, is_refused=result.verdict != "undecided"),
+        Word.of(result.exit_code, has_failed=has_failed, is_refused=result.verdict != "undecided"),
         result.headline,
         result.first_to_fail if result.failures.pairs else "",
         facts=[*(Fact(label, text) for label, text in rows if text), *details(result)],
@@ -115,6 +120,7 @@ def details(result: Comparison) -> Iterator[Fact]:
     lists = {
         "fixed": [f"{each.target} ({each.property})" for each in result.fixed],
         "broken": broken,
+        "differs": [f"{each.target} ({each.property})" for each in result.unpromised],
         "undecided": [", ".join(result.undecided)],
         "doubts": result.doubts,
         "never ran": result.unreached,
@@ -124,8 +130,8 @@ def details(result: Comparison) -> Iterator[Fact]:
 
 
 def next_commands(result: Comparison, question: Compare) -> Iterator[Command]:
-    """Yield a replay of the first break or fix, and a full check of an undecided scenario."""
-    for change in (*result.broken, *result.fixed)[:1]:
+    """Yield a replay of the first difference, and a full check of an undecided scenario."""
+    for change in (*result.broken, *result.unpromised, *result.fixed)[:1]:
         yield Command.of(*change.replay)
     if result.undecided and not result.unfinished:
         readings = ("--readings", question.readings) if question.readings else ()

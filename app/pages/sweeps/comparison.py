@@ -13,7 +13,7 @@ from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 from .causes import drawing
 from .page import folded, note, report_page, text_table
 
-# The most traces to draw in each of the sections "Broken" and "Fixed". Each takes up to a second.
+# The most traces to draw in each section, such as "Broken". Each takes up to a second.
 MAX_DRAWN = 4
 
 
@@ -23,6 +23,9 @@ def render_comparison(result: Comparison, table: Sequence[Sequence[str]], svg: s
     lacks = lacks and f"<p>Moves that only {escape(f'{result.base} supports: {lacks}')}.</p>"
     sections = {
         "Broken": lacks + changes(result.broken, result.protocol, is_open=True, base=result.base),
+        "Not promised, but holds for the base": changes(
+            result.unpromised, result.protocol, is_open=not result.broken
+        ),
         "Fixed": changes(result.fixed, result.base, is_open=not result.broken),
         "Never ran": "".join(map(note, result.unreached)),
         "Limits": "".join(f"<p>{escape(text)}</p>" for text in limits(result)),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import logging
+import re
 from collections.abc import Mapping, Sequence
 from itertools import count
 from pathlib import Path
@@ -18,6 +19,9 @@ LOG = logging.getLogger("roamcheck")
 ARCHIVE_PREFIX = "previous-"
 MAX_VALUE_WIDTH = 80
 SOURCES = "source SHA-256"  # the key of the hashes of a model's modules
+# The key of the hash of a variant, such as "mft-pubsub+mine". That hash covers bytecode, so it
+# depends on Python's version too.
+VARIANT_CHECKSUM = re.compile(r"checksum of ([\w-]+\+[\w.-]+)")
 
 
 def reuse_or_archive(
@@ -116,6 +120,8 @@ def _describe_edits(stored: Mapping[str, object], current: Mapping[str, object])
         if old.get(name) != new.get(name):
             verb = "been added" if name not in old else "changed" if name in new else "been removed"
             subject = "the scenario" if current.get("scenario") else f"module {name}"
+            if current.get("scenario") and name == "variant" and verb == "changed":
+                subject = "the variant, or Python's version,"
             edits.append(f"{subject} has {verb}")
     return " and ".join(edits)
 
@@ -128,6 +134,8 @@ def _first_difference(stored: Mapping[str, object], current: Mapping[str, object
             continue
         if isinstance(old, dict) and isinstance(new, dict):
             return f"{key}: {_first_difference(old, new)}"
+        if old and new and (variant := VARIANT_CHECKSUM.fullmatch(key)):
+            return f"the variant {variant[1]}, or Python's version, has changed"
         if key.endswith("s") and (isinstance(old, list) or isinstance(new, list)):
             return f"its {key} are {_abbreviate(old)}, here they are {_abbreviate(new)}"
         return f"its {key} is {_abbreviate(old)}, here it is {_abbreviate(new)}"

@@ -1,7 +1,8 @@
 """Decide from stored results whether a changed protocol (the variant) is better than its base.
 
 The verdict depends on which scenarios the variant fixes or breaks. Statistics, such as delivery
-rates, can only turn a pass into "undecided".
+rates, can only turn a pass into "undecided". What no protocol promises, such as the order of
+events, can only turn "same" into "different".
 """
 
 from __future__ import annotations
@@ -10,7 +11,9 @@ import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
+from typing import Any
 
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.hunts.totals import HuntTotals
@@ -31,7 +34,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .changes import Checked
 from .pairs import BASE, VARIANT, Pairs, pair_up
-from .result import Change, Comparison, Measure, Tried, Verdict
+from .result import FAULTS, Change, Comparison, Measure, Tried, Verdict
 from .stages import FOUND, FOUND_FILES, LISTED_STATES, PAIRED_MOVES, Stage, Stages, key_of
 
 
@@ -50,11 +53,17 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         for kind in ("fixed", "broken")
     )
     broken.sort(key=lambda c: bool(c.base_violates))  # the clearest breaks come first
+    unpromised = [
+        saved(stages, each, f"unpromised/{entry['property']}", [entry])
+        for each in scenarios
+        for entry in each.unpromised()
+    ]
+    unpromised.sort(key=lambda c: (c.is_found, c.length, c.scenario, c.property))
     undecided = [each for each, name, _ in outcomes if name in ("undecided", "unconfirmed")]
     unconfirmed = [key_of(each.source)[1] for each, name, _ in outcomes if name == "unconfirmed"]
     pairs = pair_up(sweeps["pairs"].store)
     failures = pairs.failures()
-    measures = [*measures_of(pairs, sweeps["delivery"])]
+    measures = [*measures_of(pairs, sweeps["delivery"]), *faults_of(sweeps["delivery"])]
     totals, warnings = tested(sweeps, has_break=bool(broken))
     doubts = [*worse_figures(measures)]
     if failures.trend == "sooner":
@@ -68,15 +77,15 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         doubts.append(f"{plural(len(errors), 'job')} ended in an error, such as: {errors[0]}")
     unfinished = [name for name, stage in sweeps.items() if not stage.is_finished()]
     verdict: Verdict = "better" if fixed else "same"
-    if broken or stages.unsupported:
+    if broken or stages.unsupported:  # the work that is left could not undo a break
         verdict = "mixed" if fixed else "worse"
-    elif doubts:
+    elif doubts or unfinished:
         verdict = "undecided"
     base, protocol = stages.names
     if base.rpartition("+")[2] != protocol.rpartition("+")[2]:
         base, protocol = (name.rpartition("+")[2] for name in stages.names)
-    return Comparison(
-        verdict="undecided" if unfinished else verdict,
+    result = Comparison(
+        verdict=verdict,
         base=base,
         protocol=protocol,
         measures=tuple(measures),
@@ -102,11 +111,14 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         refused=tuple(gate.refused(warnings)),
         unfinished=tuple(unfinished),
         is_interrupted=is_interrupted,
+        unpromised=tuple(unpromised),
     )
+    is_different = verdict == "same" and result.drawbacks
+    return replace(result, verdict="different") if is_different else result
 
 
 def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[ViolationEntry]) -> Change:
-    """Write the clearest trace of a scenario that is "fixed" or "broken", and return its entry."""
+    """Write a scenario's clearest trace to the subfolder `kind`, and return its entry."""
     entry = min(shown, key=lambda each: (each["property"] != "delivered", each["length"]))
     trace = entry["trace"] or ""
     origin, name = key_of(checked.source)
@@ -163,7 +175,7 @@ def measures_of(pairs: Pairs, delivery: Stage) -> Iterator[Measure]:
         gain, loss = cell["gain"], cell["loss"]
         if gain and gain["margin"] is not None:
             key = "lossy_delivery" if loss else "delivery"
-            title = f"events delivered, {f'{loss:.0%}' if loss else 'no'} loss"
+            title = f"events delivered, {loss_text(loss)}"
             runs = min(of_base[loss]["runs"], cell["runs"])
             shares = of_base[loss]["overall"]["ratio"], cell["overall"]["ratio"]
             base, variant, difference, margin = (
@@ -171,6 +183,26 @@ def measures_of(pairs: Pairs, delivery: Stage) -> Iterator[Measure]:
             )
             yield Measure(key, title, "%", runs, base, variant, difference, margin)
     yield from paired_means("messages", "messages if both survive", "messages", pairs.messages)
+
+
+def faults_of(delivery: Stage) -> Iterator[Measure]:
+    """Yield the numbers of duplicated and of reordered events per run, at each rate of loss."""
+    rows = delivery.store.rows(("number", "seed", "error", *FAULTS))
+    runs: dict[Any, Any] = {(row["number"], row["seed"]): row for row in rows if not row["error"]}
+    rates = delivery.plan.asked["rates"]
+    for (column, word), (cell, loss) in product(FAULTS.items(), enumerate(rates)):
+        # The base's cells are numbered first, one for each rate, and then the variant's.
+        amounts = [
+            (runs[cell, seed][column], runs[number, seed][column])
+            for number, seed in sorted(runs)
+            if number == len(rates) + cell and (cell, seed) in runs
+        ]
+        key = f"lossy_{word}" if loss else word
+        yield from paired_means(key, f"{word} per run, {loss_text(loss)}", "events", amounts)
+
+
+def loss_text(rate: float) -> str:
+    return f"{rate:.0%} loss" if rate else "no loss"
 
 
 def paired_means(
@@ -183,10 +215,10 @@ def paired_means(
 
 
 def worse_figures(measures: Sequence[Measure]) -> Iterator[str]:
-    """Yield a sentence for each measure, except message counts, that is significantly worse."""
+    """Yield a sentence for each percentage that is significantly worse."""
     for each in measures:
         loss = each.difference if each.key == "failing" else -each.difference
-        if each.key != "messages" and loss > each.margin:
+        if each.unit == "%" and loss > each.margin:
             yield f"it is significantly worse in {each.title}"
 
 

@@ -121,7 +121,10 @@ def plan_scenarios(
     jobs = JobList(distinct_jobs())
     for warning in warnings:
         LOG.warning("warning: %s", warning)
-    asked = {**asked, "checksum of the scenarios": signature(*keys)}
+    # The keys cover the variants too, but `--resume` could not tell from them what has changed.
+    variants = [each for each in axes.protocols if isinstance(each, Variant)]
+    checksums = {f"checksum of {variant.name}": variant.digest()[:12] for variant in variants}
+    asked = {**asked, **checksums, "checksum of the scenarios": signature(*keys)}
     checker = ScenarioChecker(limits, axes.properties)
     return SweepPlan(kind=SCENARIOS, asked=asked, jobs=jobs, limits=limits, execute=checker)
 

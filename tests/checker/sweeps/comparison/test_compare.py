@@ -4,6 +4,7 @@ import json
 import os
 from pathlib import Path
 
+import pyarrow.parquet as pq
 import pytest
 
 import roamcheck as api
@@ -36,6 +37,32 @@ def on_ping(i, z, m, rules):
     return Reaction(i)
 
 protocol = variant("mft-pubsub", handlers={{Ping: on_ping}})
+"""
+REVERSES = f"""{HEAD}
+from roamcheck.spec.algorithms import alg2_replay as alg2
+
+def send_queued_messages(i, s, y, rules):
+    return alg2.send_queued_messages(i.with_queue(s, i.queue(s)[::-1]), s, y, rules)
+
+protocol = variant("mft-pubsub", replace={{alg2.send_queued_messages: send_queued_messages}})
+"""
+AWAY = """
+format = "roamcheck-scenario/1"
+name = "away"
+network = { brokers = ["b1"], leaders = ["b1"], links = [] }
+filters.f1 = { f1 = 1 }
+subscribers.s1 = { at = "b1", filters = ["f1"] }
+publishers.p1 = { at = "b1" }
+events.e1 = { from = "p1", attributes = { f1 = 1 } }
+events.e2 = { from = "p1", attributes = { f1 = 1 } }
+assume.world = "ideal"
+start.subscriptions = "settled"
+moves = [
+    { id = "a", do = "detach", subscriber = "s1" },
+    { id = "b", do = "publish", event = "e1", after = ["a"], when = "quiescent" },
+    { id = "c", do = "publish", event = "e2", after = ["b"], when = "quiescent" },
+    { id = "d", do = "attach", subscriber = "s1", to = "b1", after = ["c"], when = "quiescent" },
+]
 """
 SMALL = {"seeds": 10, "brokers": "2-3", "scenarios": "none"}
 FLAGS = [f"--{name}={value}" for name, value in SMALL.items()]
@@ -106,11 +133,51 @@ def test_the_suggested_check_decides_a_scenario_with_too_many_states(monkeypatch
 def test_unused_code_is_the_same_but_fails_strict_mode():
     assert compare("unsent.py").returncode == 0
     assert (record()["verdict"], record()["failures"]["first"]) == ("same", [0, 0])
+    assert record()["format"] == "roamcheck-comparison/1"
     assert record()["unreached"]
     failing, *_ = record()["measures"]
     assert failing["difference"] == 0 < failing["margin"]  # equal pairs are no certainty
     done = compare("unsent.py", "--resume", "--strict", "--json=-")
     assert (done.returncode, json.loads(done.stdout)) == (3, record())
+
+
+def test_a_variant_that_only_reorders_is_different(monkeypatch):
+    monkeypatch.setattr(stages, "LEAST_MEASURED", 6)
+    Path("reverses.py").write_text(REVERSES)
+    Path("away.toml").write_text(AWAY)
+    done = compare("reverses.py", "--scenarios=away.toml", "--brokers=2")
+    assert (done.returncode, record()["verdict"]) == (0, "different")
+    assert record()["format"] == "roamcheck-comparison/2"
+    [change] = record()["unpromised"]
+    assert change["property"] == "publisher-order"
+    assert roamcheck(*change["replay"]).returncode == 0
+    files = {path.suffix: path.read_text() for path in Path("out").glob("compare.[hct]*")}
+    assert all("publisher-order" in text for text in (done.stdout, files[".html"], files[".txt"]))
+    for text in (done.stdout, files[".html"], files[".csv"], files[".tex"]):
+        assert "duplicated" in text
+        assert "reordered" in text
+    rows = pq.read_table("out/delivery/jobs").to_pylist()
+    measures = {each["key"]: each for each in record()["measures"]}
+    for side, number in (("base", 0), ("variant", 2)):
+        counts = [row["reordered"] for row in rows if row["number"] == number]
+        assert measures["reordered"][side] == pytest.approx(sum(counts) / 6)
+    assert measures["reordered"]["difference"] > 0
+
+
+def test_a_stopped_comparison_with_a_break_has_failed(monkeypatch):
+    def run_out_of_time(self, on_progress, deadline):
+        self.stage("scenarios").run(on_progress, deadline, is_last_try=True)
+
+    def press_ctrl_c(self, on_progress, deadline):
+        raise KeyboardInterrupt
+
+    Path("away.toml").write_text(AWAY)
+    for stop, code in ((run_out_of_time, 1), (press_ctrl_c, 130)):
+        monkeypatch.setattr(stages.Stages, "run", stop)
+        done = compare("drops.py", "--scenarios=away.toml", "--resume")
+        assert (done.returncode, record()["verdict"]) == (code, "worse")
+        assert "FAILED" in done.stdout
+        assert record()["unfinished"]
 
 
 def test_a_protocol_without_some_moves_is_never_better():
@@ -143,6 +210,7 @@ def assert_refused(*words):
     before = contents()
     done = compare(*words)
     assert (done.returncode, done.stderr.count("error:"), contents()) == (2, 1, before)
+    return " ".join(done.stderr.split())
 
 
 def test_a_folder_is_resumed_only_with_the_same_variant_and_options():
@@ -152,7 +220,15 @@ def test_a_folder_is_resumed_only_with_the_same_variant_and_options():
         assert_refused("unsent.py", "--resume", option)
     assert_refused("unsent.py", "--resume", "--base=modular")
     Path("unsent.py").write_text(DROPS_EVENTS)
-    assert_refused("unsent.py", "--resume")
+    assert "unsent, or Python's version, has changed" in assert_refused("unsent.py", "--resume")
+
+
+@pytest.mark.parametrize("work", ["figure-1b --max-states=5", "--brokers=2 --seeds=1"])
+def test_a_sweep_says_too_that_its_variant_has_changed(work):
+    words = "sweep", *work.split(), "--protocol=unsent.py", "--master=none", "--out=out", "--resume"
+    assert roamcheck(*words).returncode != 2
+    Path("unsent.py").write_text(DROPS_EVENTS)
+    assert "the variant mft-pubsub+unsent" in " ".join(roamcheck(*words).stderr.split())
 
 
 def test_bad_input_writes_nothing():

@@ -291,6 +291,8 @@ class Enumeration(GeneratedSizes, StoresStates, OfModel):
 
     fingerprint_bits: int = like(Check, "fingerprint_bits", 64)
     traces: str | None = like(Traced, "traces", None)
+    strict: bool = like(Exhaustive, "strict", False)
+    accept: str | Sequence[str] = like(Exhaustive, "accept", ())
 
     def conflicts(self) -> Iterator[Conflict]:
         from roamcheck.spec.protocols import OVERLAY

@@ -1,6 +1,7 @@
 """A summary says that a pass would fail `--strict` if, and only if, it would."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -85,3 +86,31 @@ def test_an_enumeration_counts_the_vacuous_passes_that_strict_mode_refuses(event
     else:
         assert set(codes) == {3}
         assert f"{len(codes)} scenarios with vacuous" in summary
+    assert {roamcheck("check", *sizes.split(), "--strict").returncode} == set(codes)
+    assert (DOUBT in summary) == (not events)
+
+
+def test_an_enumeration_refuses_only_a_property_that_no_scenario_tests():
+    words = ["check", "--enumerate", "--brokers=2", "--moves=1", "--kinds=unsubscribe", "--strict"]
+    refused = roamcheck(*words, "--json=out.json")
+    assert refused.returncode == 3
+    assert "NOT PASSED  [vacuous]" in refused.stdout
+    held = refused.stdout.partition("  hold  ")[2].partition(": in ")[0]
+    assert ("well-formed" in held, "deliver" in held) == (True, False)
+    *rows, totals = map(json.loads, Path("out.json").read_text().splitlines())
+    assert ([*totals["vacuous"]], totals["passes_strict"]) == (["eventual-delivery"], False)
+    assert {row["properties"]["delivered"].get("vacuous") for row in rows} == {True, None}
+    assert all(row["properties"]["eventual-delivery"]["why"] for row in rows)
+    assert roamcheck(*words, "--accept=vacuous:eventual-delivery").returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("options", "code"),
+    [
+        ("--brokers 3 --kinds migrate --at-most 1 --protocol simple-routing", 3),
+        ("--brokers 2 --moves 0 --property publisher-order", 3),
+        ("--brokers 2 --moves 0 --accept vacous", 2),
+    ],
+)
+def test_a_strict_enumeration_must_judge_something_and_know_its_codes(options, code):
+    assert roamcheck("check", "--enumerate", "--strict", *options.split()).returncode == code

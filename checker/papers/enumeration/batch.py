@@ -24,6 +24,7 @@ from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.checker.verdicts.verdict import ExitCode, Violated
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -60,6 +61,14 @@ class ScenarioResult:
     warnings: tuple[CodedWarning, ...]
     failed: str | None = None  # the error, if a step raised or a trace did not replay
     fails_only_strict: bool = False
+    doubts: tuple[CodedWarning, ...] = ()  # the warnings that would fail this scenario's `--strict`
+    # By property: its violation, its bound, or why it is unknown, vacuous or not applicable.
+    reasons: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def vacuous(self) -> list[str]:
+        """The properties that hold without having been put to the test."""
+        return [n for n, verdict, _ in self.verdicts if verdict == "holds" and n in self.reasons]
 
     @property
     def required_verdicts(self) -> list[str]:
@@ -105,6 +114,8 @@ def check_scenario(scenario: Scenario, task: BatchOptions, finder: CauseFinder) 
         warnings=tuple(dict.fromkeys([*result.warnings, *result.doubts])),
         failed=failed or None,
         fails_only_strict=result.ok and not result.passes_strict,
+        doubts=tuple(result.doubts),
+        reasons={name: why for name in config.properties if (why := result[name].reason)},
     )
 
 
@@ -235,13 +246,16 @@ def _check_chunk(scenarios: Sequence[Scenario], task: BatchOptions) -> list[Scen
 def result_record(result: ScenarioResult) -> dict[str, Any]:
     """Return one scenario's `--json` record."""
     properties = {
-        name: {"verdict": verdict, "length": length} for name, verdict, length in result.verdicts
+        name: {"verdict": verdict, "length": length, "why": result.reasons.get(name)}
+        | ({"vacuous": True} if name in result.vacuous else {})
+        for name, verdict, length in result.verdicts
     }
     return {
         "scenario": result.scenario.name,
         "title": result.scenario.title,
         "states": result.states,
         "properties": properties,
+        **warnings_json(result.warnings),
     }
 
 

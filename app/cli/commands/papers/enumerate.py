@@ -16,7 +16,7 @@ from itertools import islice, product
 from math import factorial, inf, prod
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.app.cli.options.common import refuse, to_config
 from roamcheck.app.cli.reporter import save_traces, trace_folder
@@ -47,8 +47,11 @@ from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import worst
+from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.spec.properties import is_required
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.system import System
@@ -322,6 +325,10 @@ class Caveats:
         self.judged = Counter[str]()  # the number of scenarios in which each property was judged
         self.inapplicable = 0
         self.warnings = Counter[str]()  # the number of scenarios with each warning code
+        self.vacuous = Counter[str]()  # the number of scenarios in which each property was vacuous
+        self.reasons: dict[str, str] = {}  # why each was vacuous, in the first such scenario
+        self.by_label: dict[str, CodedWarning] = {}  # the first warning with each label
+        self.doubted: set[str] = set()  # the labels that fail some scenario's strict mode
 
     def add(self, result: ScenarioResult) -> None:
         self.first = self.first or result.scenario
@@ -329,6 +336,47 @@ class Caveats:
         self.judged.update(judged)
         self.inapplicable += not judged
         self.warnings.update({warning.code for warning in result.warnings})
+        self.vacuous.update(result.vacuous)
+        self.reasons = {name: result.reasons[name] for name in result.vacuous} | self.reasons
+        self.by_label = {each.label: each for each in result.warnings} | self.by_label
+        self.doubted.update(each.label for each in result.doubts)
+
+    def always_vacuous(self) -> dict[str, str]:
+        """Return the properties that no scenario has put to the test, each with a reason."""
+        return {n: why for n, why in self.reasons.items() if self.vacuous[n] == self.judged[n]}
+
+    def notices(self) -> list[CodedWarning]:
+        """Return the warnings about the whole enumeration.
+
+        As among scopes, one scenario suffices to test a property or to run a variant's code. Most
+        enumerations have some scenarios that do neither, and could otherwise never pass a gate.
+        """
+        checked = max(self.judged.values(), default=0)
+
+        def is_refuted(warning: CodedWarning) -> bool:
+            if warning.code is Code.VACUOUS:
+                return warning.subject not in self.always_vacuous()
+            return warning.code is Code.UNUSED_FUNCTION and self.warnings[warning.code] < checked
+
+        return [each for each in self.by_label.values() if not is_refuted(each)]
+
+    def doubts(self) -> list[CodedWarning]:
+        """Return the `notices` that fail strict mode, unless they are accepted."""
+        return [each for each in self.notices() if each.label in self.doubted]
+
+    def exit_code(self, code: ExitCode, gate: Gate) -> ExitCode:
+        """Return the exit code under `gate`, given the code without strict mode."""
+        if gate.is_strict and not any(map(is_required, self.judged)):
+            return ExitCode.UNDECIDED if code is ExitCode.HOLDS else code
+        return gate.exit_code(code, self.doubts())
+
+    def to_json(self, code: ExitCode, gate: Gate) -> dict[str, Any]:
+        return {
+            "vacuous": self.always_vacuous(),
+            "passes_strict": self.exit_code(code, gate.strictly()) is ExitCode.HOLDS,
+            **warnings_json(self.notices()),
+            **gate.to_json(self.notices()),
+        }
 
 
 def check_all(question: Enumeration) -> None:
@@ -337,6 +385,10 @@ def check_all(question: Enumeration) -> None:
     from roamcheck.checker.papers.enumeration import batch
     from roamcheck.checker.support.storage.files import require_writable_folder
 
+    try:
+        gate = Gate.of(question.strict, question.accept)
+    except RoamcheckError as error:
+        sys.exit(refuse(error))
     lines = report.JsonLines(question.json)
     start_time = monotonic()
     summary = batch.BatchSummary()
@@ -380,26 +432,27 @@ def check_all(question: Enumeration) -> None:
         code = worst([ExitCode.UNDECIDED, summary.exit_code])
     elif code is ExitCode.INTERRUPTED:
         report.warn("interrupted; the results are partial")
+    code = summary.exit_code if code is None else code
     try:
         if summary.scenarios:
-            lines.add(batch.summary_record(summary, complete, seconds))
+            totals = batch.summary_record(summary, complete, seconds)
+            lines.add(totals | caveats.to_json(code, gate))
             written = write_examples(summary, question, folder)
         lines.close()
     except RoamcheckError as error:
         code = refuse(error)
     for name, reason in summary.failed:
         report.warn(f"error: {name}: the model failed: {reason}")
-    code = summary.exit_code if code is None else code
     if not lines.quiet and (summary.scenarios or code is not ExitCode.USAGE):
         if report.is_verbose():
             print_causes(summary, written)
-        ending = ending_of(summary, caveats, complete, code)
+        ending = ending_of(summary, caveats, complete, code, gate)
         if limit.has_stopped:
             ending = ending.adding(Fact("stopped", f"{limit} was reached"))
         ending = ending.adding(*bound_facts(question, caveats), detail("time", f"{seconds:.1f} s"))
         ending = with_next_step(ending, question, summary, written)
         report.print_ending(ending.adding(commands=details_command()))
-    sys.exit(code)
+    sys.exit(caveats.exit_code(code, gate))
 
 
 def write_examples(
@@ -431,29 +484,39 @@ def write_examples(
     return examples
 
 
-def ending_of(totals: BatchSummary, caveats: Caveats, complete: bool, code: ExitCode) -> Ending:
-    """Return the verdict and the counts. `complete` says that no scenario was left out."""
-    from roamcheck.spec.properties import is_required
+def ending_of(
+    totals: BatchSummary, caveats: Caveats, complete: bool, code: ExitCode, gate: Gate
+) -> Ending:
+    """Return the verdict and the counts.
 
-    word = Word.of(code, has_failed=totals.violating > 0)
+    `complete` says that no scenario was left out. `code` is the exit code without strict mode.
+    """
+    has_passed = code is ExitCode.HOLDS
+    code = caveats.exit_code(code, gate)
+    refused = gate.refused(caveats.doubts()) if has_passed else []
+    word = Word.of(code, has_failed=totals.violating > 0, is_refused=bool(refused))
     extent = f"{'all' if complete else 'the first'} {plural(totals.scenarios, 'scenario')}"
     if not totals.scenarios:
         headline = "stopped before the first scenario was checked"
     elif totals.violating:
         share = f"{totals.violating:,} ({totals.violating / totals.scenarios:.1%})"
         headline = f"a required property is violated in {share} of {extent}"
-    elif word is Word.PASSED and not any(map(is_required, caveats.judged)):
-        word = Word.MEASURED if caveats.judged else Word.UNDECIDED
+    elif has_passed and not any(map(is_required, caveats.judged)):
+        word = Word.MEASURED if caveats.judged and not gate.is_strict else Word.UNDECIDED
         headline = f"no required property was judged in {extent}"
     else:
         headline = f"no violation of a required property in {extent}"
-    facts = [*outcome_facts(totals, caveats)]
+    facts = [*outcome_facts(totals, caveats), *gate.assumptions(caveats.notices())]
+    if has_passed:
+        facts += [*gate.unused_notes(caveats.notices()), *gate.advice(caveats.doubts())]
     if not complete:
         facts.append(Fact("untested", "any further scenarios of these sizes"))
     return Ending(
         word,
         f"{headline}; {plural(totals.states, 'state')}",
+        cause=gate.objections(caveats.doubts())[0].partition("\n")[0] if refused else "",
         facts=facts,
+        refused=refused,
         exit_code=code,
         exit_reason="the enumeration broke off" if code else "nothing was violated",
     )
@@ -464,17 +527,20 @@ def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
 
     Properties with the same verdict and counts share a row.
     """
-    from roamcheck.checker.verdicts.gate import NOT_STRICT
-    from roamcheck.spec.properties import is_required
-
+    vacuous = caveats.always_vacuous()
     groups: dict[tuple[str, str], list[str]] = {}
     for name in sorted(caveats.judged, key=lambda n: (not is_required(n), -totals.violated[n])):
         if count := totals.violated[name]:
             steps = plural(totals.shortest[name], "step")
             key = "violated", f"in {plural(count, 'scenario')}, the shortest in {steps}"
+        elif name in vacuous:
+            key = "vacuous", f"in every scenario, since {vacuous[name]}"
         else:
             label = "not seen" if totals.undecided or totals.failed else "hold"
+            untested = caveats.vacuous[name]
             key = label, f"in {plural(caveats.judged[name], 'scenario')}"
+            if untested and label == "hold":
+                key = "mixed", f"vacuous in {untested:,}, but tested in the other scenarios"
         groups.setdefault(key, []).append(name if is_required(name) else f"{name} (not promised)")
     for (label, text), names in groups.items():
         yield Fact(label, f"{', '.join(names)}: {text}")
@@ -487,8 +553,6 @@ def outcome_facts(totals: BatchSummary, caveats: Caveats) -> Iterator[Fact]:
         ("undecided", len(totals.failed), "in which the model failed"),
         ("skipped", caveats.inapplicable, "to which the protocol does not apply"),
         ("untested", totals.unfired, "with a move that never fires"),
-        # `--enumerate` itself refuses `--strict`.
-        ("strict", totals.holds_not_strict, f"passed, but {NOT_STRICT} if checked singly"),
         *(("warnings", count, f"with {code}") for code, count in sorted(caveats.warnings.items())),
     ]
     for label, count, text in doubts:

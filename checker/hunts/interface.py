@@ -19,7 +19,7 @@ from roamcheck.checker.core.results.result import Discovery, PropertyResult, Res
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.wording.display import display_name
 from roamcheck.checker.support.facts import Coverage, Fact
-from roamcheck.checker.support.text import wrap_lines
+from roamcheck.checker.support.text import plural, wrap_lines
 from roamcheck.checker.support.winding_up import confirming
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.support.overriding import override
@@ -130,6 +130,18 @@ class Finding(ABC):
     @property
     def trace(self) -> Trace | None:
         return self.outcome.trace
+
+    def shrunk_sizes(self, size: int, noun: str) -> str:
+        """Return a clause such as ", shrunk to 3 nodes and 9 steps", of what became smaller.
+
+        `size` is the final number of brokers or nodes. A trace may be longer than its run, since it
+        also has steps such as clock ticks, and a smaller network may need more steps to fail.
+        """
+        assert self.discovery is not None
+        sizes = [plural(size, noun)] if size < self.found_size else []
+        if self.trace is not None and self.trace.length < self.discovery.length:
+            sizes.append(plural(self.trace.length, "step"))
+        return f", shrunk to {' and '.join(sizes)}" if sizes else ""
 
     def key(self) -> Hashable:
         """Return a key for grouping. Findings with equal keys are shown once."""

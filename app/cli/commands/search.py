@@ -89,7 +89,7 @@ def search_target(reporter: Reporter, question: Sample) -> ExitCode:
 
 
 def print_discoveries(result: Result) -> None:
-    """Print in which run each trace was found, and how far it was shrunk."""
+    """Print in which run each trace was found, and the lengths of that run and trace."""
     # A discovery records how a trace was found: in which run (`example`), and with what length
     # before shrinking. `shortest` is the minimum length, if a breadth-first search found it.
     hits = [(p.discovery, name) for name, p in result.properties.items() if p.discovery]
@@ -104,5 +104,5 @@ def print_discoveries(result: Result) -> None:
         for hit, name in sorted(hits, key=lambda item: item[0].example)
     ]
     report.property_table(
-        ("found", "in run", "steps", "shrunk to", "shortest (breadth first)"), rows, ()
+        ("found", "in run", "run's steps", "trace's steps", "shortest (breadth first)"), rows, ()
     )

@@ -116,10 +116,8 @@ class SeedFinding(Finding):
     def shrinkage(self) -> str:
         assert self.discovery is not None
         found = f"{plural(self.found_size, 'broker')}, {plural(self.discovery.length, 'step')}"
-        brokers = plural(len(self.scenario.brokers), "broker")
-        moves = plural(len(self.scenario.moves), "move")
         source = f"seed {self.seed}" if self.scope is None else "a scope"
-        return f"{source} ({found}), shrunk to {brokers} and {moves}"
+        return f"{source} ({found}){self.shrunk_sizes(len(self.scenario.brokers), 'broker')}"
 
     def to_json(self, files: FindingFiles) -> dict[str, Any]:
         return super().to_json(files) | {

@@ -351,7 +351,7 @@ def test_a_sweep_has_traces_and_a_report(finished, tmp_path):
     assert api.replay(trace, MODEL).property == "in_step"
     page = tmp_path / "report.html"
     process = roamcheck("report", finished, "--traces", tmp_path, "--html", page, "--model", MODEL)
-    assert "shrinks to 4 nodes, 1 move" in " ".join(process.stdout.split())
+    assert "an example with 4 nodes, 1 move" in " ".join(process.stdout.split())
     assert "broker" not in process.stdout
     assert 'class="trace"' in page.read_text()
 

@@ -226,7 +226,8 @@ def retransmit(layout: ScenarioLayout, channel: Channel, early: bool = False) ->
         if not is_pending or (u not in layout.broker and not slots[u].linked(v)):
             reason = f"{u} waits for {v} to acknowledge something"
             yield Disabled(reason if early else f"something on the link from {u} to {v} was lost")
-        # The step needs a live link. HALF_OPEN means that it has failed, unnoticed by u.
+        # HALF_OPEN means that the link has failed, unnoticed by u. Only an early timeout reads that
+        # flag (see `reads`), so an ordinary one also fires on such a link.
         elif slots.get((HALF_OPEN, *channel)):
             yield Disabled(f"the link between {u} and {v} is up")
         elif not early and (slots[channel] or slots[reverse]):

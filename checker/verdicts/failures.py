@@ -86,6 +86,8 @@ def chain_lines(error: BaseException) -> list[str]:
 def chain_of(error: BaseException) -> Iterator[tuple[str, BaseException]]:
     """Yield the exceptions that Python would print before `error`, each with its relation.
 
+    A group, as from a `TaskGroup`, leads to its first member.
+
     The chain ends at an exception that the checker or its caller was handling while the user's code
     ran. That exception has passed through no frame of the tested code that the later ones have.
     """
@@ -95,13 +97,16 @@ def chain_of(error: BaseException) -> Iterator[tuple[str, BaseException]]:
         passed |= {frame for frame, _ in traceback.walk_tb(error.__traceback__)}
         is_implicit = error.__cause__ is None and not error.__suppress_context__
         earlier = error.__context__ if is_implicit else error.__cause__
+        relation = "while handling" if is_implicit else "caused by"
+        if error.__cause__ is None and isinstance(error, BaseExceptionGroup):
+            earlier, relation, is_implicit = error.exceptions[0], "beginning with", False
         if earlier is None or id(earlier) in seen:
             return
         shared = (frame for frame, _ in traceback.walk_tb(earlier.__traceback__) if frame in passed)
         paths = (Path(cell_or_path(frame.f_code.co_filename)) for frame in shared)
         if is_implicit and earlier.__traceback__ and not any(map(is_shown, paths)):
             return
-        yield "while handling" if is_implicit else "caused by", earlier
+        yield relation, earlier
         seen.add(id(earlier))
         error = earlier
 

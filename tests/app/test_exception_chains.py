@@ -1,5 +1,6 @@
 """A trace shows the exceptions that led to a failure, by Python's rules."""
 
+import asyncio
 import logging.config
 
 import pytest
@@ -28,6 +29,10 @@ class Router(Node):
 
 class Service(Program):
     async def main(self):
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self.configure())
+
+    async def configure(self):
         logging.config.DictConfigurator({}).configure_formatter({"()": "no.such.thing"})
 
 

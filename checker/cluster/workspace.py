@@ -18,6 +18,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
+from zipimport import zipimporter
 
 from roamcheck.checker.core.loading.projects import Project
 from roamcheck.checker.support.storage.scratch import scratch
@@ -73,11 +74,14 @@ class Workspace:
         # Blocks may be nested. Only the outermost one forgets an earlier failure.
         if self not in _active:
             self.failure = None
+        folder = self.path(self.bundle.cwd)
+        if folder != os.getcwd():
+            make_import_paths_absolute()
         # This object is an import hook, and the audit hook for `open` consults `_active`.
         sys.meta_path.insert(0, self)
         _active.append(self)
         try:
-            with chdir(self.path(self.bundle.cwd)):
+            with chdir(folder):
                 yield
         finally:
             _active.pop()
@@ -131,6 +135,27 @@ class Workspace:
                 f" (at most {MAX_DATA_BYTES >> 20} MiB in total), or use an absolute path that"
                 " the executors can read"
             )
+
+
+def make_import_paths_absolute() -> None:
+    """Let imports survive a change of the working folder.
+
+    Spark adds each shipped archive to `sys.path` as `./NAME.zip`. Python makes the paths of modules
+    absolute if they come from a folder, but not if they come from an archive.
+    """
+    if all(map(os.path.isabs, sys.path)):
+        return
+    # Spark adds its relative entries again for each task, so drop the duplicates.
+    sys.path[:] = dict.fromkeys(map(os.path.abspath, sys.path))
+    for entry in [entry for entry in sys.path_importer_cache if not os.path.isabs(entry)]:
+        del sys.path_importer_cache[entry]
+    for module in [*sys.modules.values()]:
+        names = getattr(module, "__dict__", {})  # asking for a missing attribute may run code
+        if isinstance(loader := names.get("__loader__"), zipimporter):
+            loader.archive = os.path.abspath(loader.archive)
+            names["__file__"] = os.path.abspath(names["__file__"])
+            if "__path__" in names:
+                names["__path__"] = [*map(os.path.abspath, names["__path__"])]
 
 
 def open_workspace(bundle: Bundle) -> Workspace:

@@ -22,7 +22,7 @@ from uuid import uuid4
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError
 
-from .failures import SparkJobError, translate_spark_error
+from .failures import ShippingError, SparkJobError, translate_spark_error
 from .session import is_connect, substituted_property
 
 LOG = logging.getLogger("roamcheck")
@@ -40,6 +40,9 @@ SETTLE_SECONDS = 1.5  # the cluster counts as complete if no executor joins for 
 PROBE_ROWS = 100_000  # more than any cluster has cores
 # The local properties of an action's thread, unless the caller has set them.
 DEFAULT_PROPERTIES = {"spark.job.description": "roamcheck", "spark.job.interruptOnCancel": "true"}
+
+# The first refusal of each host that has been named in a note, by Spark application and host.
+_refusals: dict[tuple[str, str], Exception] = {}
 
 
 @dataclass(frozen=True)
@@ -69,23 +72,52 @@ class ClassicJobs:
 
     @contextmanager
     def track(self) -> Iterator[None]:
-        """Tag the current thread's jobs."""
+        """Tag the current thread's jobs. If they succeed, name the hosts that refused tasks."""
         context = self.session.sparkContext
         context.addJobTag(self.tag)
         for name, value in DEFAULT_PROPERTIES.items():
             if context.getLocalProperty(name) is None:
                 context.setLocalProperty(name, value)
         yield
+        with suppress(Exception):  # a note must not fail the action, and Spark's store is private
+            self.note_refusals()
 
-    def progress(self) -> TaskProgress:
-        """Return the task counts, summed over the stages of the tagged jobs."""
+    def note_refusals(self) -> None:
+        """Log one note for each host whose installation has failed a task of the tagged jobs.
+
+        Spark retries such a task. If another host then runs it, no error reaches the driver.
+        """
+        for host, text in self.failed_tasks():
+            error = translate_spark_error(Exception(text))
+            if isinstance(error, EngineSetupError) and not isinstance(error, ShippingError):
+                key = (self.session.sparkContext.applicationId, host)
+                # `setdefault` is atomic, and several actions may end at once.
+                if _refusals.setdefault(key, error) is error:
+                    LOG.warning("note: the host %s refuses its tasks: %s", host, error)
+
+    def failed_tasks(self) -> Iterator[tuple[str, str]]:
+        """Yield the host and the error text of each failed task of the tagged jobs."""
+        for stage in (stage for stage in self.stages() if stage.numFailedTasks):
+            store = self.session.sparkContext._jsc.sc().statusStore()
+            attempts = stage.numTasks + stage.numFailedTasks
+            tasks = store.taskList(stage.stageId, stage.currentAttemptId, attempts)
+            for task in map(tasks.apply, range(tasks.size())):
+                if task.errorMessage().isDefined():
+                    yield task.host(), task.errorMessage().get()
+
+    def stages(self) -> list[Any]:
+        """Return PySpark's `SparkStageInfo` for each stage of the tagged jobs."""
         context = self.session.sparkContext
         tracker = context.statusTracker()
         job_ids = context._jsc.sc().statusTracker().getJobIdsForTag(self.tag)  # not in PySpark
         # The tracker returns None for a job or stage that it has no record of.
         jobs = filter(None, map(tracker.getJobInfo, job_ids))
         stage_ids = {stage_id for job in jobs for stage_id in job.stageIds}
-        stages = list(filter(None, map(tracker.getStageInfo, stage_ids)))
+        return list(filter(None, map(tracker.getStageInfo, stage_ids)))
+
+    def progress(self) -> TaskProgress:
+        """Return the task counts, summed over the stages of the tagged jobs."""
+        stages = self.stages()
         return TaskProgress(
             done=sum(stage.numCompletedTasks for stage in stages),
             total=sum(stage.numTasks for stage in stages),

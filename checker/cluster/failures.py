@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import socket
 import sys
 from collections.abc import Mapping
 from functools import cache
@@ -121,7 +122,7 @@ def require_same_versions(expected: Mapping[str, str]) -> None:
     if differing:
         raise VersionMismatchError(
             f"versions differ: an executor has {'; '.join(differing)}: install the same versions"
-            " on both"
+            f" on both the driver and {socket.gethostname()}"
         )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import socket
 import time
 from collections.abc import Iterator
 from dataclasses import replace
@@ -15,7 +16,7 @@ import pytest
 
 from roamcheck import EngineSetupError, sweep
 from roamcheck.checker.cluster import actions
-from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.cluster.failures import SparkJobError, require_same_versions
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.sweeps.jobs import PROVISIONAL
@@ -266,6 +267,27 @@ def test_spark_executor_version_mismatch_is_reported(
     with pytest.raises(EngineSetupError, match=message):
         sweep_into(tmp_path / "out", small_plan(SCENARIO), session)
     assert not LocalStore(tmp_path / "out").files()
+
+
+def test_host_that_refuses_tasks_is_named_once_although_the_retries_succeed(session, caplog):
+    def fail_once(error):
+        def task(_):
+            from pyspark import TaskContext
+
+            if TaskContext.get().attemptNumber() == 0:
+                error()
+            return 1
+
+        tasks = session.sparkContext.parallelize(range(2), 2).map(task)
+        assert actions.run_with_progress(session, tasks.sum) == 2
+
+    fail_once(lambda: 1 / 0)
+    assert "refuses" not in caplog.text
+    for _ in range(2):
+        fail_once(lambda: require_same_versions({}))
+    (note,) = [line for line in caplog.messages if "refuses its tasks" in line]
+    assert "versions differ" in note
+    assert socket.gethostname() in note
 
 
 def test_sweep_that_has_lost_its_executors_ends_and_can_be_resumed(

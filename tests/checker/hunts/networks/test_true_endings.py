@@ -89,6 +89,20 @@ def test_a_burst_is_shown_with_its_true_sizes_and_without_the_usual_bounds():
     block = flat(closing_text(result.ending()))
     assert "with bursts" in block
     assert ("FIFO" in block, "events" in block, "each run" in block) == (True, False, False)
+
+    # Only what became smaller is called shrunk.
+    finding = result.findings[0]
+    steps = finding.trace.length
+
+    def claim(found_nodes, found_steps):
+        discovery = replace(finding.discovery, length=found_steps)
+        origin = replace(finding, found_size=found_nodes, discovery=discovery).origin()
+        return origin.partition("shrunk to ")[2]
+
+    assert claim(2, steps + 1) == f"1 node and {steps} steps"
+    assert claim(2, steps - 1) == "1 node"
+    assert claim(1, steps + 1) == f"{steps} steps"
+    assert claim(1, steps) == ""
     assert "each run" in closing_text(result.ending(), is_verbose=True)
 
 
@@ -111,17 +125,3 @@ def test_the_verdict_follows_the_trace_of_its_own_exception(tmp_path):
 def test_only_a_paper_is_called_printed(protocol, is_printed):
     line = display_heading(f"protocol {protocol} (source), readings printed")
     assert ("printed" in line) == is_printed
-
-    # Only what became smaller is called shrunk.
-    finding = result.findings[0]
-    steps = finding.trace.length
-
-    def claim(found_nodes, found_steps):
-        discovery = replace(finding.discovery, length=found_steps)
-        origin = replace(finding, found_size=found_nodes, discovery=discovery).origin()
-        return origin.partition("shrunk to ")[2]
-
-    assert claim(2, steps + 1) == f"1 node and {steps} steps"
-    assert claim(2, steps - 1) == "1 node"
-    assert claim(1, steps + 1) == f"{steps} steps"
-    assert claim(1, steps) == ""

@@ -100,6 +100,10 @@ class Host:
         options = ("--cores", "1", "--memory", "1g", "--work-dir", f"{DISK}/work")
         self.start_spark("worker.Worker", *options, MASTER_URL, ready="Successfully registered")
 
+    def cut_link(self) -> None:
+        """Drop all packets. Unlike after a crash, the other hosts' connections stay open."""
+        self.ip("link set eth0 down")
+
     def crash(self) -> None:
         """End the first process, upon which the kernel kills all others. It may be repeated."""
         self.holder.stdin.close()

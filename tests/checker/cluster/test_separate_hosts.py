@@ -1,9 +1,14 @@
-"""A hunt on a cluster whose hosts share no disk, and whose workers crash."""
+"""Sweeps on a cluster whose hosts share no disk, and whose workers fail or lack roamcheck."""
 
 import json
+import shutil
 import sys
+import sysconfig
 import time
+import venv
+from importlib.resources import files
 from operator import itemgetter
+from pathlib import Path
 
 import pytest
 
@@ -22,6 +27,20 @@ def is_closer(i, s, h, h_j, rules):
     return h_j <= i.stamp(s).h
 
 protocol = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer})
+"""
+MODEL = """
+from roamcheck import Network, Node, Tell
+
+class Bell(Node):
+    def __init__(self):
+        self.rings = 0
+
+    def receive(self, sender, message):
+        self.rings += 1
+        assert self.rings < 2
+
+def model(presses=1):
+    return Network({"bell": Bell()}, [], [Tell("bell", "press") for _ in range(presses)])
 """
 # The command, with less patience for a cluster that has no executor.
 IMPATIENT = """
@@ -43,10 +62,35 @@ def hosts(tmp_path):
         yield started
 
 
+def start_sweep(driver, log, *arguments):
+    command = (sys.executable, "-c", IMPATIENT, *arguments, "--master", MASTER_URL)
+    return driver.start(log, *command, *SMALL_EXECUTORS, COLUMNS="1000")
+
+
 def start_hunt(driver, *options):
-    cluster = ("--out=hunt.d", "--master", MASTER_URL, *SMALL_EXECUTORS)
-    command = (sys.executable, "-c", IMPATIENT, *HUNT, *cluster, *options)
-    return driver.start("hunt.log", *command, COLUMNS="1000")
+    return start_sweep(driver, "hunt.log", *HUNT, "--out=hunt.d", *options)
+
+
+def pack_installation(disk, as_wheel):
+    """Return the options that ship an environment, with roamcheck inside it or as a wheel."""
+    environment = disk / "unpacked"
+    venv.create(environment, symlinks=True)
+    (packages,) = environment.glob("lib/python*/site-packages")
+    # The dependencies are links, since copies would take a gigabyte.
+    for entry in Path(sysconfig.get_path("purelib")).iterdir():
+        if "roamcheck" not in entry.name:
+            (packages / entry.name).symlink_to(entry)
+    root = disk / "wheel" if as_wheel else packages
+    shutil.copytree(files("roamcheck"), root / "roamcheck")
+    shutil.make_archive(disk / "environment", "gztar", environment)
+    options = [
+        "--conf=spark.archives=environment.tar.gz#environment",
+        "--conf=spark.pyspark.python=./environment/bin/python",
+    ]
+    if as_wheel:
+        Path(shutil.make_archive(root, "zip", root)).rename(disk / "roamcheck.whl")
+        options.append("--conf=spark.submit.pyFiles=roamcheck.whl")
+    return options
 
 
 def wait_for_more_rows(driver, hunt):
@@ -103,3 +147,36 @@ def test_hunt_that_loses_its_workers_resumes_to_the_rows_without_spark(hosts):
     assert roamcheck(*HUNT, "--out=plain.d", "--master=none", cwd=driver.disk).returncode == 1
     assert rows(out) == rows(driver.disk / "plain.d")
     assert findings(out) == findings(driver.disk / "plain.d") != {}
+
+
+@pytest.mark.needs("ip", "unshare", "nsenter", "java")
+@pytest.mark.parametrize("as_wheel", [False, True], ids=["archive", "wheel"])
+def test_bare_workers_give_the_rows_without_spark_although_a_link_is_cut(hosts, as_wheel):
+    master, driver, first, second, _ = hosts
+    disk = driver.disk
+    (disk / "mine.py").write_text(VARIANT)
+    (disk / "bell.py").write_text(MODEL)
+    shipping = pack_installation(disk, as_wheel)
+    master.start_master()
+    first.start_worker()
+
+    sweep = ("sweep", "bell.py", "--set=presses=1..2")
+    swept = start_sweep(driver, "bell.log", *sweep, "--out=bell.d", *shipping)
+    assert swept.wait(2 * STARTUP_TIMEOUT) == 1, (disk / "bell.log").read_text()
+    # A trace records the model's path on the driver's host, and the hash seed, which Spark sets.
+    plain = (sys.executable, "-c", IMPATIENT, *sweep, "--out=plain-bell.d", "--master=none")
+    assert driver.start("plain.log", *plain, PYTHONHASHSEED="0").wait(STARTUP_TIMEOUT) == 1
+    assert stable_rows(disk / "bell.d") == stable_rows(disk / "plain-bell.d")
+
+    # The only worker is cut off in the middle of the hunt, so the second must take over.
+    timeouts = {"network.timeout": 30, "network.timeoutInterval": 5}
+    impatience = [f"--conf=spark.{name}={seconds}s" for name, seconds in timeouts.items()]
+    hunt = start_hunt(driver, *shipping, *impatience)
+    wait_for_more_rows(driver, hunt)
+    first.cut_link()
+    kept = rows(disk / "hunt.d")["jobs"]
+    second.start_worker()
+    assert hunt.wait(2 * STARTUP_TIMEOUT) == 1, (disk / "hunt.log").read_text()
+    assert len(kept) < len(rows(disk / "hunt.d")["jobs"])
+    assert roamcheck(*HUNT, "--out=plain.d", "--master=none", cwd=disk).returncode == 1
+    assert rows(disk / "hunt.d") == rows(disk / "plain.d")

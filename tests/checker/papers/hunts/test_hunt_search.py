@@ -114,10 +114,10 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
 @pytest.mark.parametrize(
     ("options", "body", "base", "words"),
     [
-        ("--protocol mine.py", "return i", "holds", "moves, where mft-pubsub-r satisfies"),
+        ("--protocol mine.py", "return i", "holds", "steps, where mft-pubsub-r satisfies"),
         ("--protocol mine.py --radio silent", "", "fails", ", where mft-pubsub-r fails too"),
         ("--protocol mine.py --radio silent --readings amended", "", "fails", "can hide it\n"),
-        ("--protocol mft-pubsub", "", None, " moves\n"),
+        ("--protocol mft-pubsub", "", None, " steps\n"),
     ],
 )
 def test_a_finding_says_whether_the_variant_is_to_blame(options, body, base, words):

@@ -71,7 +71,8 @@ def test_the_suite_imports_only_what_the_api_reference_has():
 def test_the_guide_quotes_the_suite():
     guide = (ROOT / "docs" / "guides" / "suite.md").read_text(encoding="utf-8")
     source = "".join(path.read_text(encoding="utf-8") for path in PROPERTIES.rglob("*.py"))
-    excerpts = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
+    _, after_readers_files = guide.split("## A unit test")
+    excerpts = re.findall(r"```python\n(.*?)```", after_readers_files, re.DOTALL)
     assert excerpts
     for excerpt in excerpts:
         assert " ".join(excerpt.split()) in " ".join(source.split())

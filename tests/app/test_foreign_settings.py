@@ -112,7 +112,8 @@ def jobs(tmp_path):
 def test_a_notebook_shows_the_curves_of_any_frame(jobs):
     formatters = pytest.importorskip("IPython.core.formatters")
     shown, _ = formatters.DisplayFormatter().format(jobs, include=["text/html", "image/svg+xml"])
-    assert [*shown] == ["image/svg+xml"]
+    assert shown["image/svg+xml"].startswith("<svg")
+    assert shown["text/html"].startswith("<svg")  # with the caption, and not the frame's rows
 
 
 def test_every_rate_may_be_a_percentage():

@@ -16,7 +16,7 @@ def floor_of(runs):
 
 @pytest.mark.parametrize("values", [[7], [1, 4], [1, 2, 9], [1, 1, 4, 9], [2, 2, 2, 5, 9, 9]])
 def test_the_median_of_a_histogram(values):
-    assert median(Counter(values)) == statistics.median(values)
+    assert median(Counter(values))["median"] == statistics.median(values)
 
 
 @pytest.mark.parametrize(

@@ -99,7 +99,9 @@ def chain_of(error: BaseException) -> Iterator[tuple[str, BaseException]]:
         earlier = error.__context__ if is_implicit else error.__cause__
         relation = "while handling" if is_implicit else "caused by"
         if error.__cause__ is None and isinstance(error, BaseExceptionGroup):
-            earlier, relation, is_implicit = error.exceptions[0], "beginning with", False
+            earlier = error.exceptions[0]
+            relation = "beginning with"
+            is_implicit = False
         if earlier is None or id(earlier) in seen:
             return
         shared = (frame for frame, _ in traceback.walk_tb(earlier.__traceback__) if frame in passed)

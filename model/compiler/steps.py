@@ -88,6 +88,11 @@ class Action(NamedTuple):
         return self.outcomes(ExactTuple((reads, head, *values[: len(reads)])))
 
 
+def action_of(step: Step) -> StepKey:
+    """Return a step's key without the numbers that tell the steps of one action apart."""
+    return step.action, tuple(pair for pair in step.arguments if pair[0] not in ("way", "which"))
+
+
 @lru_cache(1_000)
 def deferral(node: str, handler: str, synchronous: frozenset[Channel]) -> Disabled:
     """Return the `Disabled` for a step whose handler postpones its event by returning LATER.

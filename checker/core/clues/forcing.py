@@ -18,6 +18,12 @@ from types import CodeType, FunctionType
 from .source import SourceFile, is_dispatch
 
 PLACEHOLDER = "<roamcheck switch>"  # stands for SWITCH until the code has been compiled
+# The names that pytest adds to a function when it rewrites an `assert`, which keeps its meaning.
+PYTEST_NAMES = {
+    *("@pytest_ar", "@py_builtins", "AssertionError", "append", "locals", "_call_assertion_pass"),
+    *("_call_reprcompare", "_check_if_assertion_pass_impl", "_format_assertmsg", "_format_boolop"),
+    *("_format_explanation", "_saferepr", "_should_repr_global_name"),
+}
 
 
 class Switch(threading.local):
@@ -80,10 +86,11 @@ def with_switch(code: CodeType, changed: list[CodeType]) -> CodeType:
 
 
 def is_compiled_alike(old: CodeType, new: CodeType) -> bool:
-    """Return whether two code objects come from one definition, which nothing has rewritten."""
+    """Return whether two code objects come from one definition, which only pytest has rewritten."""
+    ignored = PYTEST_NAMES if "@pytest_ar" in old.co_names else set()
 
     def key(code: CodeType) -> tuple[object, ...]:
-        names = {*code.co_names, "is_on"}
+        names = {*code.co_names, "is_on"} - ignored
         return code.co_filename, code.co_firstlineno, code.co_qualname, code.co_freevars, names
 
     return key(old) == key(new)

@@ -4,6 +4,10 @@ The change either forces a condition's outcome or delivers a lost message. It le
 the real model cannot reach, which must not enter a search's caches. So these runs use a second
 build of the model, with all checks for side effects on. Their budget counts steps and lines, not
 time, so every machine gets the same results.
+
+A model numbers the outcomes of an action, as in "lose the second message". One more message shifts
+those numbers, and the run might then pass only because it has lost another message. So a changed
+run repeats each step by its message, timer or choices, and is given up where it cannot.
 """
 
 from __future__ import annotations
@@ -11,17 +15,22 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from types import FrameType, FunctionType
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.system import ModelBuilder, System
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.core.traces.trace import TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.model.compiler.layout import NodeLayout
-from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, fire
+from roamcheck.model.compiler.steps import action_of
+from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, StepKey, fire
 from roamcheck.nodes.errors import Interruption
-from roamcheck.nodes.values.identity import ExactTuple
+from roamcheck.nodes.values.identity import ExactTuple, is_same
 
 from .investigation import Investigation
 from .values import size_of
@@ -77,14 +86,25 @@ class Replica:
         self.positions = [0]
         for step in trace.steps:
             self.positions.append(self.positions[-1] + len(step.ticks) + 1)
+        self.actions: dict[StepKey, list[int]] = {}  # the indices of each action's steps
+        for index, each in enumerate(model.steps):
+            self.actions.setdefault(action_of(each), []).append(index)
+        self.recorded = cache(
+            lambda k: self.wording(self.execute(self.schedule[k], self.states[k]))
+        )
         kinds = [step.kind for step in model.steps]
         self.node_steps = [k for k, kind in enumerate(kinds) if kind.is_node_step]
         fair_steps = [k for k, kind in enumerate(kinds) if kind.is_fair]
         self.settling_steps = self.node_steps if self.space.has_move_budget else fair_steps
         self.states: list[State] = [model.initial_states[trace.initial_index]]
+        self.inputs: list[Any] = []  # by position, the message or timer that the step takes
         with self.limited():
-            for index in self.schedule[: -1 if trace.steps[-1].error else None]:
-                if not self.take(index, self.states):
+            for position, index in enumerate(self.schedule, 1):
+                if position == len(steps) and trace.steps[-1].error:
+                    self.inputs.append(trace.steps[-1].consumed)
+                elif self.take(index, self.states):
+                    self.inputs.append(case.presenter.message(model.steps[index], self.states[-2]))
+                else:
                     raise Inconclusive
 
     # ---- steps -----------------------------------------------------------------------------------
@@ -127,6 +147,71 @@ class Replica:
         states.append(after)
         return True
 
+    def execute(self, index: int, state: State) -> TraceStep | Disabled:
+        self.lines = 0
+        self.budget -= 1
+        return execute_step(self.case.presenter, self.model, 0, index, state)
+
+    def repeat(self, position: int, states: list[State], is_changed: bool = False) -> bool:
+        """Take the step that stands for the trace's step at `position`, if any is enabled.
+
+        `is_changed` says that the step's own code has been changed.
+        """
+        index = self.schedule[position]
+        step = self.model.steps[index]
+        indices = self.actions[action_of(step)]
+        state = states[-1]
+        slots = [slot for slot in (*step.footprint.reads, step.footprint.takes) if slot is not None]
+        is_as_recorded = all(state[slot] == self.states[position][slot] for slot in slots)
+        if is_as_recorded and (len(indices) == 1 or not is_changed):
+            return self.take(index, states)
+        executed = (self.execute(each, state) for each in indices)
+        enabled = [each for each in executed if not isinstance(each, Disabled)]
+        if any(each.error for each in enabled):
+            raise Inconclusive
+        same = [each for each in enabled if is_same(each.consumed, self.inputs[position])]
+        if same and (len(same) > 1 or not step.kind.is_node_step):
+            # Several outcomes are possible, or the step is a fault that must be the same one.
+            same = [each for each in same if self.wording(each) == self.recorded(position)]
+            if not same:
+                raise Inconclusive
+        if same:
+            return self.take(min(same, key=lambda each: each.index != index).index, states)
+        return step.kind.is_node_step and self.deliver_instead(position, enabled, states)
+
+    def wording(self, step: TraceStep | Disabled) -> object:
+        """Return what a trace says of a step: its sentence, and what its handlers chose."""
+        if isinstance(step, Disabled):
+            raise Inconclusive
+        return self.case.presenter.sentence(step), self.case.presenter.choices(step)
+
+    def deliver_instead(
+        self, position: int, enabled: Sequence[TraceStep], states: list[State]
+    ) -> bool:
+        """Deliver another message, since the trace's is not next. Return whether one was delivered.
+
+        The other message is either ahead of the trace's in the queue, or was sent in its place.
+        """
+        step = self.model.steps[self.schedule[position]]
+        links = LinkSlots.of(self.model)
+        queue = links.source_queue(step, states[-1])
+        if queue is None:  # not a delivery: another timer must not fire in place of the trace's
+            return False
+        waiting = links.queues(states[-1]).get(queue, [])
+        is_behind = any(is_same(each, self.inputs[position]) for each in waiting)
+        # A message that the trace takes later waits for that step, or else a race could turn.
+        later = [
+            message
+            for index, message in zip(self.schedule[position:], self.inputs[position:], strict=True)
+            if self.model.steps[index].arguments[:2] == step.arguments[:2]
+        ]
+        others = [e for e in enabled if is_behind or not any(is_same(e.consumed, m) for m in later)]
+        if len(others) > 1:
+            raise Inconclusive
+        if not others or not self.take(others[0].index, states):
+            return False
+        return self.repeat(position, states) if is_behind else True
+
     def finish(self, states: list[State], position: int) -> Run:
         """Take the trace's remaining steps from `position`, and go on until the run ends or loops.
 
@@ -134,8 +219,8 @@ class Replica:
         run that avoids them shows nothing.
         """
         limit = len(self.schedule) + MAX_SETTLING
-        for index in self.schedule[position:]:
-            while not self.take(index, states) and not self.model.steps[index].kind.is_node_step:
+        for current, index in enumerate(self.schedule[position:], position):
+            while not self.repeat(current, states) and index not in self.node_steps:
                 # This move or fault is disabled. Let the nodes run, since the changed run may have
                 # extra messages to deliver first.
                 if len(states) > limit or not self.take_each(self.node_steps, states):
@@ -169,8 +254,9 @@ class Replica:
         states = self.states[:position]
         with self.limited():
             self.budget -= 4 * self.step_cost  # for compiling, and for the calls that are repeated
+            self.recorded(position - 1)  # to cache it while the code is unchanged
             with self.builder.without_memos(), change():
-                is_enabled = self.take(self.schedule[position - 1], states)
+                is_enabled = self.repeat(position - 1, states, is_changed=True)
             if not is_enabled or states[-1:] == self.states[position : position + 1]:
                 raise Inconclusive
             return self.finish(states, position)

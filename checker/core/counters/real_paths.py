@@ -17,7 +17,8 @@ from collections.abc import Iterator, Sequence
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
 from roamcheck.checker.core.traces.violations import find_violations
 from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed
-from roamcheck.model.interface import Disabled, Model, Property, State, Step, StepKey, fire
+from roamcheck.model.compiler.steps import action_of
+from roamcheck.model.interface import Disabled, Model, Property, State, StepKey, fire
 from roamcheck.nodes.errors import HandlerError
 
 # How often to repeat a cycle. The real counters may need a few turns to get as far apart as the
@@ -25,10 +26,6 @@ from roamcheck.nodes.errors import HandlerError
 TURNS = 6
 MAX_DETOURS = 5_000  # the most states tried off the path; beyond that the verdict is unknown
 MAX_JUDGED_CYCLES = 100  # the most real cycles that are tested for the violation
-
-
-def action_of(step: Step) -> StepKey:
-    return step.action, tuple(pair for pair in step.arguments if pair[0] not in ("way", "which"))
 
 
 def real_runs(

@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from roamcheck.checker.core.traces.countdowns import layout_of, without_countdowns
 from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
@@ -21,7 +22,7 @@ from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot
 
-from .replay import Execution, execute_step, next_tick
+from .replay import Execution, next_tick
 
 
 def path_in(model: Model, trace: Trace) -> Execution:

@@ -13,12 +13,13 @@ from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from roamcheck.checker.core.counters.real_paths import action_of, real_failure, real_path
+from roamcheck.checker.core.counters.real_paths import real_failure, real_path
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.assembly import make_result
-from roamcheck.checker.core.results.replay import build_trace, execute_step
+from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
@@ -30,6 +31,7 @@ from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed, Viola
 from roamcheck.model.compiler.budget import RENEW, BudgetCost
 from roamcheck.model.compiler.counted_timeouts import RARELY
 from roamcheck.model.compiler.durations import model_tick
+from roamcheck.model.compiler.steps import action_of
 from roamcheck.model.interface import Model, State
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ReplayMismatch

@@ -76,6 +76,96 @@ def test_a_test_of_the_kind_of_a_message_is_not_forced():
     assert experiments(roamcheck.check(house(Dispatching()))) == []
 
 
+class Asserting(Door):
+    def receive(self, sender, message):
+        assert message in ("open", "shut") and self.keys >= 0, "pytest rewrites this line"
+        if self.keys > 0:
+            self.unlock(message)
+
+
+def test_an_assert_that_pytest_has_rewritten_costs_no_experiment():
+    [clue] = experiments(roamcheck.check(house(Asserting())))
+    assert clue.lines[0][1] == "if self.keys > 0:"
+
+
+class Chatty(Node):
+    """Sends "data" once. The greeting has no bearing on whether that arrives."""
+
+    def __init__(self):
+        self.friends = 0
+
+    def receive(self, sender, message):
+        if self.friends > 0:
+            self.send("sink", "a greeting")
+        self.send("sink", "data")
+
+
+class Sink(Node):
+    def __init__(self):
+        self.got = []
+
+    def receive(self, sender, message):
+        if message != "a greeting":
+            self.got.append(message)
+
+
+def has_data(sink):
+    return "data" in sink.got
+
+
+def has_it_once(sink):
+    return sink.got.count("data") < 2
+
+
+@pytest.mark.parametrize("order", ["fifo", "any"])
+@pytest.mark.parametrize(
+    "fault",
+    [{"losses": 1, "when_quiescent": [has_data]}, {"duplicates": 1, "always": [has_it_once]}],
+    ids=["loss", "duplicate"],
+)
+def test_a_forced_send_does_not_absorb_a_fault(order, fault):
+    nodes = {"source": Chatty(), "sink": Sink()}
+    result = roamcheck.check(Network(nodes, moves=[Inject("source", "go")], order=order, **fault))
+    assert experiments(result) == []
+
+
+class Rival(Node):
+    def receive(self, sender, message):
+        self.send("sink", "late")
+
+
+def data_comes_second(sink):
+    return sink.got != ["data", "late"]
+
+
+def test_a_forced_send_does_not_turn_a_race():
+    nodes = {"source": Chatty(), "rival": Rival(), "sink": Sink()}
+    moves = [Inject("source", "go"), Inject("rival", "go")]
+    result = roamcheck.check(Network(nodes, moves=moves, always=[data_comes_second]))
+    assert experiments(result) == []
+
+
+class Picky(Node):
+    def __init__(self):
+        self.spares = 0
+        self.picked = None
+
+    def receive(self, sender, message):
+        options = ["a", "b"]
+        if self.spares > 0:
+            options = ["b", "c"]
+        self.picked = self.choose(options)
+
+
+def never_b(picky):
+    return picky.picked != "b"
+
+
+def test_a_forced_option_does_not_shift_a_choice():
+    network = Network({"picky": Picky()}, moves=[Inject("picky", "go")], always=[never_b])
+    assert experiments(roamcheck.check(network)) == []
+
+
 class Writing(Door):
     def unlock(self, path):
         self.is_open = True

@@ -51,7 +51,7 @@ def draw_counterexample(scratch: Path) -> None:
     page.write_bytes(roamcheck("replay", trace, "--to", "html", cwd=scratch))
     with sync_playwright() as driver:
         browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
-        tab = browser.new_page(viewport={"width": 1280, "height": 1120})
+        tab = browser.new_page(viewport={"width": 1280, "height": 880})
         tab.goto(page.as_uri())
         tab.screenshot(path=PICTURES / "counterexample.png")
 

@@ -86,13 +86,16 @@ def end_markup(view: TraceView) -> str:
     return f'<p class="end {"bad" if view.is_failure else ""}">{escape(view.end)}</p>'
 
 
-def detail_markup(view: TraceView) -> str:
+def detail_markup(view: TraceView, shows_clues: bool = True) -> str:
     # A message of several lines may be a table, whose columns must stay aligned.
     tag = "pre" if "\n" in view.detail else "p"
-    return f"<{tag}>{escape(view.detail)}</{tag}>{clue_markup(view)}"
+    return f"<{tag}>{escape(view.detail)}</{tag}>{clue_markup(view, shows_clues)}"
 
 
-def clue_markup(view: TraceView) -> str:
+def clue_markup(view: TraceView, is_open: bool) -> str:
+    """Return the clues as HTML. Collapsed, they take one line, which shows the first clue."""
+    if not view.clues:
+        return ""
     items = []
     for clue in view.clues:
         items.append(f"<dt>{clue.label}</dt><dd>{escape(clue.text)}")
@@ -101,7 +104,11 @@ def clue_markup(view: TraceView) -> str:
                 f"<div><code>{escape(place)}: {escape(source)}</code> {escape(remark)}</div>"
             )
         items.append("</dd>")
-    return f'<dl class="clues">{"".join(items)}</dl>' if items else ""
+    first = view.clues[0]
+    preview = f"<span> · {first.label}: {escape(first.text)}</span>"
+    summary = f"<summary><b>Clues ({len(view.clues)})</b>{preview}</summary>"
+    tag = '<details class="clues" open>' if is_open else '<details class="clues">'
+    return f"{tag}{summary}<dl>{''.join(items)}</dl></details>"
 
 
 def stylesheet() -> str:
@@ -131,7 +138,8 @@ def render_page(
     parts = {
         "TITLE": escape(view.title),
         "SENTENCE": escape(view.sentence or view.title),
-        "DETAIL": detail_markup(view),
+        # Open clues would push the selected step below the first screen.
+        "DETAIL": detail_markup(view, shows_clues=False),
         "SETTING": settings_markup(view.setting, navigation),
         "BAD": "bad" if view.is_failure else "",
         "NOTICE": notice and f'<p class="notice" role="alert">{escape(notice)}</p>',

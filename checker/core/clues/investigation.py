@@ -112,6 +112,10 @@ class Investigation:
         """The drops of the subject that words explain better than code does, by (step, node)."""
         return {}
 
+    def write_text(self, number: int, node: str, path: Path) -> str | None:
+        """Describe how a step changes a part of a node. None means to show the Python values."""
+        return None
+
     def leading_clues(self) -> Iterator[Clue]:
         """Yield the clues that come before all others."""
         return iter(())

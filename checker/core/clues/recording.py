@@ -141,8 +141,10 @@ class Recorder(LineWatch):
         node: object,
         effects: ScriptedCall | None,
         source_of: Callable[[FrameType], SourceFile | None],
+        text_of: Callable[[Any], str] = brief,  # formats the value of an operand
     ) -> None:
         super().__init__(node)
+        self.text_of = text_of
         self.budget = MAX_PICTURED_PARTS
         self.record = record
         self.effects = effects
@@ -265,7 +267,7 @@ class Recorder(LineWatch):
                 is_variable = path is None and any(n != "self" and n in scope.locals for n in names)
                 is_constant = path is None and not is_variable
                 is_limit = type(value) in (int, float) and (is_constant or node in bounds)
-                if text := shown(value, path):
+                if text := self.shown(value, path):
                     operands.append(Operand(ast.unparse(node), text, path, is_variable, is_limit))
                 if type(value) is deque and value.maxlen is not None:
                     size = f"{ast.unparse(node)}.maxlen"
@@ -283,17 +285,16 @@ class Recorder(LineWatch):
         for node in (inner for each in header(test.tree) for inner in ast.walk(each)):
             if isinstance(node, ast.Call | ast.Attribute) and span_of(node) == span:
                 called = ast.unparse(node.func if isinstance(node, ast.Call) else node)
-                if called.rpartition(".")[2] == callee.f_code.co_name and (text := shown(result)):
+                is_callee = called.rpartition(".")[2] == callee.f_code.co_name
+                if is_callee and (text := self.shown(result)):
                     test.operands.append(Operand(ast.unparse(node), text, None, is_variable=True))
 
-
-def shown(value: Any, path: Path | None = None) -> str:
-    """Return an operand's text; "" for code, the whole node, or a record that is too large."""
-    if path == () or not is_data(value):
-        return ""
-    text = brief(value)
-    is_record = not is_container(value) and not is_a(value, str | bytes)
-    return "" if is_record and len(text) >= MAX_TEXT else text
+    def shown(self, value: Any, path: Path | None = None) -> str:
+        """Return an operand's text; "" for code, the whole node, or a record that is too large."""
+        if path == () or not is_data(value):
+            return ""
+        is_record = not is_container(value) and not is_a(value, str | bytes)
+        return "" if is_record and len(brief(value)) >= MAX_TEXT else self.text_of(value)
 
 
 def conclude(activation: Activation, next_line: int | None) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from enum import Enum
 from types import ModuleType
 from typing import Any
@@ -129,17 +129,21 @@ def shortened(text: str, width: int = MAX_TEXT) -> str:
     return text if len(text) <= width else f"{text[: width - 1]}…"
 
 
-def brief(value: Any) -> str:
+def python_text(value: Any) -> str:
+    return value_text(value, {})
+
+
+def brief(value: Any, text_of: Callable[[Any], str] = python_text) -> str:
     """Return a short text for a value. A long sequence shows its length and its two end items."""
     if not is_container(value):
-        return shortened(value_text(value, {}))
+        return shortened(text_of(value))
     items = contents_of(value)
-    text = value_text(value, {}) if len(items) <= MAX_ITEMS else None
+    text = text_of(value) if len(items) <= MAX_ITEMS else None
     if text is not None and (len(text) <= MAX_TEXT or len(items) == 1):
         return shortened(text, MAX_TEXT + 16)
     if not is_a(value, SEQUENCES):
         return f"{{{len(items):,} items}}"
-    first, last = (shortened(value_text(items[end], {}), MAX_TEXT // 2) for end in (0, -1))
+    first, last = (shortened(text_of(items[end]), MAX_TEXT // 2) for end in (0, -1))
     return (
         f"[{first}, {last}]" if len(items) == 2 else f"[{first}, …, {last}] ({len(items):,} items)"
     )

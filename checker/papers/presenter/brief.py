@@ -76,15 +76,6 @@ class Relevance:
         return not subscriber or self.subscriber in (None, subscriber)
 
 
-def in_words(change: SlotChange) -> str | None:
-    """Return a change in plain words, or None if only the papers' symbols can express it."""
-    if isinstance(change, RouteChange) and not change.is_split:
-        return f"{change.slot}'s route to {change.subscriber}: {change.old_hop} → {change.new_hop}"
-    if isinstance(change, NodeChange) and change.phrase and not change.shown:
-        return f"{change.slot} {change.phrase}"
-    return None
-
-
 def cited(headline: str, citation: str) -> list[str]:
     """Return a step's headline as lines of text, with the citation at the right."""
     if not citation:

@@ -6,11 +6,13 @@ A state is a tuple of *slots*, such as one for each node and each channel.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import is_dataclass
 from enum import Enum, auto
 from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.wording.changes import SlotChange, display_value, queue_update
+from roamcheck.checker.core.wording.published import message_kind
 from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.papers.budget import JOIN_OF, ScenarioBudget
 from roamcheck.model.papers.heartbeats import HeartbeatOverlay
@@ -72,6 +74,15 @@ class QueueChange(SlotChange):
     is_added: bool
 
 
+def in_words(change: SlotChange) -> str | None:
+    """Return a change in plain words, or None if only the papers' symbols can express it."""
+    if isinstance(change, RouteChange) and not change.is_split:
+        return f"{change.slot}'s route to {change.subscriber}: {change.old_hop} → {change.new_hop}"
+    if isinstance(change, NodeChange) and change.phrase and not change.shown:
+        return f"{change.slot} {change.phrase}"
+    return None
+
+
 def diff_states(model: Model, before: State, after: State) -> tuple[SlotChange, ...]:
     """Return the differences between two states, slot by slot."""
     changes: list[SlotChange] = []
@@ -109,6 +120,22 @@ def diff_slot(slot: str, old: Value, new: Value) -> Iterator[SlotChange]:
 def format_timestamp(value: Timestamp) -> str:
     """Format a timestamp as "(t, h)": sequence number and hop count."""
     return f"({value.t}, {format_hops(value.h)})"
+
+
+def format_value(value: Any) -> str:
+    """Format a message, or any part of a broker or client, as a trace does."""
+    if isinstance(value, Timestamp):
+        return format_timestamp(value)
+    if type(value) in (set, frozenset):
+        return _format_set(sorted(map(format_value, value)))
+    value = tuple(value.items()) if type(value) is dict else value
+    if type(value) not in (tuple, list):
+        is_field = isinstance(value, str | tuple | Enum) or is_dataclass(value)
+        return show(value) if is_field and not message_kind(value) else display_value(value)
+    # Nodes are immutable, so they store a table as a tuple of (key, value) pairs.
+    if value and all(type(row) is tuple and len(row) == 2 for row in value):
+        return _format_set(f"{format_value(key)}: {format_value(part)}" for key, part in value)
+    return f"[{', '.join(map(format_value, value))}]"
 
 
 def _diff_broker(slot: str, old: Broker, new: Broker) -> Iterator[SlotChange]:

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator, Sequence
-from functools import cached_property
+from dataclasses import replace
+from functools import cached_property, partial
 from math import inf
 from pathlib import PurePath
 from types import FrameType
@@ -18,7 +19,7 @@ from typing import Any
 from roamcheck.checker.core.clues.fates import End, Fate, event_fates
 from roamcheck.checker.core.clues.investigation import Investigation, Subject
 from roamcheck.checker.core.clues.recording import Recorder, Statement, StepRecord
-from roamcheck.checker.core.clues.values import Path, contains
+from roamcheck.checker.core.clues.values import Path, brief, contains, shortened
 from roamcheck.checker.core.traces.fates import DELIVERED
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
@@ -33,6 +34,11 @@ from roamcheck.spec.messages import KINDS, LOST, BrokerId, Pub, SubscriberId, un
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.state import Broker, Subscriber
 
+from .changes import diff_slot, format_value, in_words
+from .own_fields import own_changes
+
+MAX_CHANGE = 120  # characters about one field; a longer clue would displace the others
+ATTACHMENT = ("attached", "broker")  # the fields that say where a client is
 LOSS_PROPERTIES = ("delivered", "eventual-delivery")
 ROUTE_PROPERTIES = ("routing-converged", "no-routing-loop", "no-stranded-event", *LOSS_PROPERTIES)
 # For each property, the broker field that it checks.
@@ -88,7 +94,9 @@ class ScenarioInvestigation(Investigation):
         record = StepRecord()
         if number and self.can_rerun:
             step = self.step(number)
-            recorder = Recorder(record, None, None, self.source_of)
+            recorder = Recorder(
+                record, None, None, self.source_of, partial(brief, text_of=format_value)
+            )
             recorder.run(lambda: step.step.act(step_input(step.step, step.before)))
 
         def is_other_node(value: Any) -> bool:
@@ -131,6 +139,21 @@ class ScenarioInvestigation(Investigation):
         """Return whether the statement's handler was given a message with the event at fault."""
         messages = filter(self.config.definition.carries_event, statement.handler_arguments)
         return any(map(self.carries, messages))
+
+    def write_text(self, number: int, node: str, path: Path) -> str:
+        """Describe the change of one field in the words of the trace."""
+        name = path[0].removeprefix(".")
+        old, new = (self.frozen_nodes(k)[node] for k in (number - 1, number))
+        # Leave out the step's other changes. "attached to b2" is made from two fields.
+        names = ATTACHMENT if name in ATTACHMENT and node not in self.brokers else (name,)
+        new = replace(old, **{each: getattr(new, each) for each in names})
+        changes = [*diff_slot(node, old, new), *own_changes(node, old, new)]
+        # The violation's subscriber comes first, since a long text is cut.
+        changes.sort(key=lambda c: getattr(c, "subscriber", "") != self.values.get("subscriber"))
+        text = "; ".join(dict.fromkeys(in_words(each) or str(each) for each in changes))
+        # A trace omits a few fields, such as a subscriber's `asked`.
+        before, after = (format_value(getattr(each, name)) for each in (old, new))
+        return shortened(text or f"{node}: {name} {before} → {after}", MAX_CHANGE)
 
     # ---- events ----------------------------------------------------------------------------------
 

@@ -73,6 +73,20 @@ def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> N
     assert len(trees) == 3
 
 
+@pytest.mark.parametrize(("width", "height"), [(1280, 720), (390, 844)])
+def test_clues_leave_the_selected_step_on_the_first_screen(tab, tmp_path, width, height):
+    path = Path(__file__).parents[3] / "traces" / "mft-pubsub.delivered.jsonl"
+    write_text(tmp_path / "page.html", export.render(replay(path), "html", path))
+    tab.set_viewport_size({"width": width, "height": height})
+    tab.goto((tmp_path / "page.html").as_uri())
+    change = tab.locator("#now li").first.bounding_box()
+    assert change["y"] + change["height"] <= height
+    assert tab.evaluate("document.documentElement.scrollWidth") == width
+    assert "b2's route to s1 is wrong" in tab.locator(".clues").inner_text()
+    tab.locator(".clues summary").click()
+    assert "if not fresher(" in tab.locator(".clues").inner_text()
+
+
 def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: str) -> None:
     tab.goto(trace_url)
     tab.keyboard.press("End")  # the page opens at the first clue

@@ -11,9 +11,11 @@ from functools import cached_property
 from math import inf
 
 from roamcheck.checker.core.clues.investigation import Investigation, Subject
-from roamcheck.checker.core.clues.values import Path
+from roamcheck.checker.core.clues.values import Path, contains
 from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.core.traces.fates import DELIVERED
 from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.core.traces.tracking import TrackedMessage
 
 from .environment import World
 from .reconnect import ATTRIBUTES
@@ -30,6 +32,27 @@ class EventInvestigation(Investigation):
 
     def is_bookkeeping(self, path: Path) -> bool:
         return path[0].removeprefix(".") in ATTRIBUTES
+
+    def overtaking(self) -> TrackedMessage | None:
+        """Return the message with which a later event first gets ahead of the subject.
+
+        The later event is followed back from the subscriber, to a node that had the two in order.
+        The result is None if that node is the subscriber itself.
+        """
+        if self.subject is None or not self.subject.overtaker:
+            return None
+        node, event, _, later = self.subject
+        taken = [m for m in self.messages if m.fate == DELIVERED]
+        copies = [m for m in taken if self.carries(m.payload) or contains(m.payload, later)]
+        found: TrackedMessage | None = None
+        while node != event.partition("@")[2]:  # the publisher has its events in order
+            end = found.sent_at if found else inf
+            arrivals = (m for m in copies if m.receiver == node and m.sent_at < end)
+            first = min(arrivals, key=lambda m: m.ended_at or 0, default=None)
+            if first is None or self.carries(first.payload):
+                break
+            found, node = first, first.sender
+        return found
 
     def distance(self, node: str) -> float:
         return self.distances.get(node, inf)

@@ -22,7 +22,15 @@ from .fates import event_fates, fate_clue, ignored_message_clue, lost_message_cl
 from .investigation import Investigation
 from .reads import Read, property_reads
 from .reruns import Replica, with_replica
-from .writes import earlier_write, last_writes, origin, send_clue, write_clue, writers
+from .writes import (
+    earlier_write,
+    erasure_clues,
+    last_writes,
+    origin,
+    send_clue,
+    write_clue,
+    writers,
+)
 
 T = TypeVar("T")
 MAX_CLUES = 3
@@ -39,11 +47,13 @@ def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[
             leading = attempt(case.leading_clues)
             of_event = attempt(lambda: event_clues(case))
             causes = attempt(lambda: causal_clues(case, reads))
+            erased = attempt(lambda: islice(erasure_clues(case), 1))
         known = [*leading, *of_event, *causes]
         lost, experiments = rerun_clues(case, reads, known)
         with trace.system.imports():
             ignored = attempt(lambda: ignored_clues(case, reads))
         best = [*leading, *of_event[:1], *lost, *causes[:1]]
+        best += [each for each in erased if each.step not in {clue.step for clue in best}]
         others = [*best[2:], *of_event[1:], *causes[1:], *ignored]
         # Rank an experiment third, since no other clue can reveal missing code. It loses that rank
         # if another clue already cites the same condition.
@@ -71,7 +81,9 @@ def chosen(candidates: Sequence[Clue]) -> tuple[Clue, ...]:
         rows = len([*clue_lines([*clues, clue], width=80)])
         if len(clues) < MAX_CLUES and rows <= MAX_ROWS and not is_repeat and clue not in clues:
             clues.append(clue)
-    return tuple(sorted(clues, key=lambda clue: KINDS.index(clue.kind)))
+    # If the best clue is a send, such as that of an event that overtakes, it stays first.
+    first = [clue for clue in clues[:1] if clue.kind == "send"]
+    return (*first, *sorted(clues[len(first) :], key=lambda clue: KINDS.index(clue.kind)))
 
 
 def event_clues(case: Investigation) -> Iterator[Clue | None]:
@@ -95,7 +107,8 @@ def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | 
     """Yield clues that trace the violation back to its cause.
 
     They start at the last write to the data in `reads`, or at the last step if there is none. They
-    go back to earlier writes and a send. For an endless loop, they cite the loop's sends.
+    go back to earlier writes and a send. For an endless loop, they cite the loop's sends. For an
+    event that is out of order, they cite the sends of the event that overtakes and of the late one.
     """
     trace = case.trace
     number = trace.length
@@ -105,6 +118,12 @@ def causal_clues(case: Investigation, reads: Sequence[Read]) -> Iterator[Clue | 
     if trace.loop_start is not None and kind in (PropertyKind.TERMINATION, PropertyKind.RUN):
         cycle = [m for m in case.messages if m.sent_at > trace.loop_start]
         yield from (send_clue(case, m) for m in cycle[:2])
+        return
+    if (early := case.overtaking()) is not None:
+        yield send_clue(case, early)
+        late = [m for m in case.messages if m.sender == early.sender and case.carries(m.payload)]
+        yield from [send_clue(case, m) for m in late if m.receiver == early.receiver][-1:]
+        yield earlier_write(case, early.sent_at, early.sender, senders(case, early))
         return
     writes = [*islice(last_writes(case, reads, number), 2)]
     if writes:
@@ -130,15 +149,19 @@ def rerun_clues(
     """Rerun the trace with changes. Return (clues on a lost message, clues from experiments)."""
     lost: list[Clue] = []
     passing: list[Clue] = []
+    nodes = {node for node, _ in reads}
+    # If events reach the subscriber out of order, a test forced there could only drop one of them.
+    innocent = case.subject.subscriber if case.subject and case.overtaking() else None
 
     def use(replica: Replica) -> None:
         experiments = Experiments(replica, reads)
-        lost.extend(attempt(lambda: [lost_message_clue(case, experiments.has_bearing)]))
+        lost.extend(attempt(lambda: [lost_message_clue(case, nodes, experiments.has_bearing)]))
         count = 1 if any(clue.lines for clue in (*known, *lost)) else 2
         steps = [clue.step for clue in known[:2]]
-        passing.extend(attempt(lambda: experiments.best(steps)[:count]))
+        found = attempt(lambda: experiments.best(steps))
+        passing.extend([each for each in found if innocent not in case.callers(each.step)][:count])
 
     if with_replica(case, use):
         return lost, passing
     with case.trace.system.imports():
-        return attempt(lambda: [lost_message_clue(case, lambda _: None)]), []
+        return attempt(lambda: [lost_message_clue(case, nodes, lambda _: None)]), []

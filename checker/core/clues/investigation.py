@@ -21,12 +21,13 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.snapshot import unpack
 
 from .recording import Operand, Statement, StepRecord, record_node
-from .source import SourceFile, conditions, is_dispatch
-from .values import Path, contains, shortened
+from .source import EXITS, SourceFile, conditions, is_dispatch
+from .values import Path, contains, differ, shortened, value_at
 
 MAX_SOURCE = 100  # characters of a statement
 MAX_OPERANDS = 110  # characters, in all
 MAX_MESSAGE = 60
+RECEIVERS = ("receive", "on_message")  # the handlers that take (self, sender, message)
 
 
 class Subject(NamedTuple):
@@ -35,6 +36,7 @@ class Subject(NamedTuple):
     subscriber: str
     event: str
     is_missing: bool
+    overtaker: str = ""  # a later event that the subscriber delivers first
 
 
 class Investigation:
@@ -52,6 +54,8 @@ class Investigation:
         self.files: dict[CodeType, SourceFile | None] = {}
         self.frozen_nodes = cache(lambda k: self.presenter.nodes(trace.model, self.vectors[k]))
         self.record = cache(self.record_step)
+        self.is_fixed = cache(self.never_changes)
+        self.sender_uses: set[ast.AST] = set()  # in `files`
         self.live: dict[int, Any] = {}  # by the `id` of a snapshot, which the trace keeps alive
 
     # ---- what a subclass may know better ---------------------------------------------------------
@@ -65,8 +69,12 @@ class Investigation:
         return str(statement.line)
 
     def is_informative(self, test: ast.expr) -> bool:
-        """Return whether a test is worth citing. One that only checks a message's kind is not."""
-        return not is_dispatch(test)
+        """Return whether a test checks more than the kind or the sender of a message."""
+        if isinstance(test, ast.BoolOp):
+            return any(map(self.is_informative, test.values))
+        # A capitalized name is a constant. `sender == self.leader` also tests the node's state.
+        names = {n for n in ast.walk(test) if isinstance(n, ast.Name) and not n.id[0].isupper()}
+        return not (is_dispatch(test) or (names and names <= self.sender_uses))
 
     def record_step(self, number: int, node: str) -> StepRecord:
         # Step 0 is the start. An asyncio program cannot be rerun, since its state is in its tasks'
@@ -116,6 +124,10 @@ class Investigation:
         """Describe how a step changes a part of a node. None means to show the Python values."""
         return None
 
+    def overtaking(self) -> TrackedMessage | None:
+        """If the subject is delivered out of order, return the message that overtakes it."""
+        return None
+
     def leading_clues(self) -> Iterator[Clue]:
         """Yield the clues that come before all others."""
         return iter(())
@@ -144,6 +156,15 @@ class Investigation:
         """Return whether a step may have changed a node."""
         return self.frozen_nodes(number)[name] is not self.frozen_nodes(number - 1)[name]
 
+    def never_changes(self, attribute: Path) -> bool:
+        """Return whether an attribute keeps its value throughout the trace, in every node."""
+        return not any(
+            differ(*(value_at(self.node(name, k), attribute) for k in (number - 1, number)))
+            for number in range(1, self.trace.length + 1)
+            for name in self.names
+            if self.changes(name, number)
+        )
+
     def callers(self, number: int) -> list[str]:
         """Return the nodes whose handlers run in a step."""
         step = self.step(number)
@@ -154,7 +175,13 @@ class Investigation:
     def source_of(self, frame: FrameType) -> SourceFile | None:
         code = frame.f_code
         if code not in self.files:
-            self.files[code] = self.file(code.co_filename) if self.is_watched(frame) else None
+            file = self.file(code.co_filename) if self.is_watched(frame) else None
+            self.files[code] = file
+            if file and code.co_name in RECEIVERS and code.co_argcount == 3:
+                lines = {line for _, _, line in code.co_lines()}
+                names = (n for n in ast.walk(file.tree) if isinstance(n, ast.Name))
+                sender = code.co_varnames[1]
+                self.sender_uses |= {n for n in names if n.id == sender and n.lineno in lines}
         return self.files[code]
 
     # ---- words -----------------------------------------------------------------------------------
@@ -164,8 +191,26 @@ class Investigation:
         return shortened(" ".join(text.split()), MAX_MESSAGE)
 
     def guard(self, statement: Statement) -> Statement | None:
-        """Return the nearest test that let a statement run, skipping tests of a message's kind."""
-        return self.last_test(statement.tests)
+        """Return the test that best explains what a statement did, or None.
+
+        First choice is a test that admitted the statement's value, such as a filter in an earlier
+        loop. Next is the nearest test that let the statement run. An early exit that looks only at
+        the node, like `if self.is_closed: return`, comes last, and only if that data ever changes.
+        """
+        inputs = (each for each in statement.sources() if not isinstance(each.tree, ast.Return))
+        admitting = [t for each in inputs for t in each.tests[::-1] if t not in statement.tests]
+        tests = [t for t in (*statement.tests, *admitting[::-1]) if not self.may_dispatch(t)]
+        exits = [test for test in tests if is_exit_on_state(test, statement)]
+        paths = {test: [o.path[:1] for o in test.operands if o.path] for test in exits}
+        changing = [test for test in exits if not all(map(self.is_fixed, paths[test]))]
+        return self.last_test([*changing, *(test for test in tests if test not in exits)])
+
+    def may_dispatch(self, test: Statement) -> bool:
+        """Return whether a test like `kind == "ack" and n > 0` may be false only for its kind."""
+        match test.tree:
+            case ast.If(ast.BoolOp(ast.And(), [first, *_])) if test.outcome is False:
+                return not self.is_informative(first) and bool(test.tree.orelse)
+        return False
 
     def last_test(self, statements: Sequence[Statement]) -> Statement | None:
         for each in reversed(statements):
@@ -206,7 +251,9 @@ class Investigation:
         last = statements[-1]
         inputs = [*filter(None, map(source_of_value, last.inputs))]
         guard = self.guard(last)
-        before = [*map(self.cite, inputs[-1:]), *(self.cite_test(guard) if guard else ())]
+        origin = [*map(self.cite, inputs[-1:])]
+        test = self.cite_test(guard) if guard else []
+        before = [*test, *origin] if inputs and guard in inputs[-1].tests else [*origin, *test]
         return (*dict.fromkeys([*before, *map(self.cite, statements)]),)
 
     def inaction(self, number: int, node: str) -> list[Statement]:
@@ -226,6 +273,15 @@ class Investigation:
 
     def cite_inaction(self, number: int, node: str) -> tuple[Citation, ...]:
         return tuple(line for each in self.inaction(number, node) for line in self.cite_test(each))
+
+
+def is_exit_on_state(test: Statement, statement: Statement) -> bool:
+    """Return whether `test` is an exit, not taken, on node data that `statement` does not use."""
+    used = [*statement.targets, *(each.path for each in statement.operands if each.path)]
+    own = {path[0] for path in used}
+    is_related = any(o.is_variable or (o.path and o.path[0] in own) for o in test.operands)
+    is_exit = isinstance(test.tree, ast.If) and isinstance(test.tree.body[-1], EXITS)
+    return is_exit and test.outcome is not True and test.reads_node and not is_related
 
 
 def source_of_value(assignment: Statement) -> Statement | None:

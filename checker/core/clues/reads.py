@@ -41,6 +41,7 @@ class ReadWatch:
         self.kept: list[object] = []  # so that no address in `paths` is used again
         self.reads: dict[ast.AST, dict[Path, None]] = {}
         self.lines: dict[FrameType, int] = {}  # the line that each frame is running
+        self.conjunctions: set[ast.BoolOp] = set()
         self.events = 0
 
     def __call__(self, frame: FrameType, event: str, argument: Any) -> Any:
@@ -66,7 +67,17 @@ class ReadWatch:
                     span_of(node) in spans or isinstance(statement, ast.Assert)
                 ):
                     self.note(node, scope)
+                if isinstance(node, ast.BoolOp) and isinstance(node.op, ast.And):
+                    self.conjunctions.add(node)
         return self
+
+    def forget_other_conjuncts(self, condition: str) -> None:
+        """If `condition` is the false part of an `and`, forget what the other parts have read."""
+        for conjunction in self.conjunctions:
+            others = [part for part in conjunction.values if condition not in ast.unparse(part)]
+            if len(others) < len(conjunction.values):
+                for node in (inner for part in others for inner in ast.walk(part)):
+                    self.reads.pop(node, None)
 
     def name_nodes(self, value: Any) -> None:
         """If `value` is a node or a `net` of nodes, add the objects within to `paths`."""
@@ -100,7 +111,7 @@ def property_reads(case: Investigation) -> list[Read]:
 
     For an invariant, all reads are returned, since the last step changed one of them. For other
     properties, each expression gives only its last read: a loop such as `all(…)` stops at the
-    offending element.
+    offending element. Of an `and`, only the false part counts.
     """
     if (known := case.known_reads()) is not None:
         return [*known]
@@ -115,11 +126,12 @@ def property_reads(case: Investigation) -> list[Read]:
             previous = sys.gettrace()
             sys.settrace(watch)
             try:  # this calls the property on copies, bypassing caches and purity checks
-                predicate.explain(
-                    tuple(state[slot] for slot in predicate.reads), lambda *_: 0, True
-                )
+                values = tuple(state[slot] for slot in predicate.reads)
+                reasons = predicate.explain(values, lambda reason, _: reason.text, True)
             finally:
                 sys.settrace(previous)
+            if len(reasons) == 1 and prop.kind is not PropertyKind.EVERY_STATE:
+                watch.forget_other_conjuncts(reasons[0])
         count = None if prop.kind is PropertyKind.EVERY_STATE else 1
         latest = (p for paths in reversed(watch.reads.values()) for p in [*reversed(paths)][:count])
         paths = [*dict.fromkeys(latest)] if watch.events <= MAX_EVENTS else []

@@ -38,6 +38,8 @@ from .values import MAX_TEXT, Path, brief, is_container, is_data, paths_by_addre
 
 MAX_STATEMENTS = 3_000  # of one call; a longer call has no record
 MAX_PICTURED_PARTS = 100_000  # caps the work of comparing the node after each line
+MAX_SOURCES = 20  # how many statements a value is followed back through
+FILLERS = ("append", "appendleft", "add", "extend", "insert", "update", "setdefault")
 MAX_ALTERNATIVES = 20  # the most outcomes taken from a handler that is a generator
 
 
@@ -55,7 +57,8 @@ class Statement:
 
     `tests` are the `if` and `while` statements that led to it, the nearest last. `outcome` is the
     result of its own test, if known. `result` is the `return` of the last function that it called.
-    `inputs` are the statements that assigned the local variables that it reads.
+    `inputs` are the statements that last assigned or filled the local variables that it reads.
+    `targets` are the paths in the node that it assigns to, even if their values stay the same.
     `handler_arguments` are the arguments of the outermost recorded call around the statement.
     """
 
@@ -67,6 +70,15 @@ class Statement:
     result: Statement | None = None
     inputs: tuple[Statement, ...] = ()
     handler_arguments: tuple[Any, ...] = ()
+    targets: tuple[Path, ...] = ()
+
+    def sources(self) -> list[Statement]:
+        """Return this statement and all whose values flow into it, the nearest first."""
+        found = [self]
+        for each in found:  # the list grows during the loop
+            if len(found) < MAX_SOURCES:
+                found += (s for s in (each.result, *each.inputs) if s and s not in found)
+        return found
 
     @property
     def line(self) -> SourceLine:
@@ -251,6 +263,20 @@ class Recorder(LineWatch):
         assigned = activation.assigned
         statement.inputs = tuple(assigned[n.id] for n in names if n.id in assigned and is_loaded(n))
         assigned |= {name.id: statement for name in names if not is_loaded(name)}
+        scope = Scope(frame, self.paths)
+        for node in (inner for each in header(tree) for inner in ast.walk(each)):
+            match node:
+                # `found.append(x)` and `found[key] = x` give a local variable a new value too.
+                case ast.Attribute(ast.Name(name), method) if method in FILLERS:
+                    assigned |= {name: statement} if name in assigned else {}
+                case ast.Subscript(ast.Name(name), _, ast.Store()) if name in assigned:
+                    assigned[name] = statement
+                case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()):
+                    statement.targets += (*filter(None, scope.read(node)[1:]),)
+                case ast.Call(
+                    ast.Name("replace") | ast.Attribute(_, "replace"), [ast.Name("self")]
+                ):
+                    statement.targets += tuple((f".{each.arg}",) for each in node.keywords)
         self.current = activation.statement = statement
         if isinstance(tree, ast.If | ast.While):
             activation.tests.pop(tree, None)

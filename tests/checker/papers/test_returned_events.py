@@ -49,7 +49,7 @@ def test_the_advice_replaces_the_code_and_makes_the_same_run_store_the_event(
     names = [(step.action, step.arguments) for step in model.steps]
     steps = [names.index((each.step.action, each.step.arguments)) for each in trace.steps[:number]]
     after = state_after(model, 0, steps)[model.layout.index(broker)]
-    subscriber, event, _ = case.subject
+    subscriber, event, *_ = case.subject
     assert event in after.queue(subscriber)
     assert event not in case.node(broker, number).queue(subscriber)
 

@@ -1,14 +1,16 @@
 """Each kind of clue names the right step and line."""
 
+import asyncio
 import json
 import re
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 import pytest
 
 import roamcheck
-from roamcheck import Inject, LinkDown, Network, Node, pubsub
+from roamcheck import Inject, LinkDown, Network, Node, Program, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.page import detail_markup
 from roamcheck.checker.core.clues import finder
@@ -163,6 +165,200 @@ def test_an_exception_has_the_write_that_prepared_it():
     moves = [[Inject("hub", "end"), Inject("hub", "use")]]
     [write] = of_kind(clues_of(Network({"hub": Sessions()}, moves=moves)), "write")
     assert (write.step, sources(write)) == (1, ['del self.sessions["a"]'])
+
+
+class Scale(Node):
+    def __init__(self):
+        self.is_off = False
+        self.tare = 1
+        self.load = 0
+
+    def receive(self, sender, weights):
+        if self.is_off:
+            return
+        if sender is None:
+            self.tare += 2
+            gross = []
+            for weight in weights:
+                if weight < 5:
+                    gross.append(weight + self.tare)
+            self.load = sum(gross)
+
+
+class BlindScale(Scale):
+    def receive(self, sender, weights):
+        if self.is_off:
+            return
+        if sender == "lab" and len(weights) > 1:
+            self.tare = 0
+        elif sender is None:
+            self.load = sum(weights)
+
+
+def is_light(scale):
+    return scale.load < 5
+
+
+@pytest.mark.parametrize(("kind", "tests"), [(Scale, ["if weight < 5:"]), (BlindScale, [])])
+def test_a_write_has_the_test_that_admitted_its_value_and_no_unrelated_one(kind, tests):
+    network = Network({"scale": kind()}, moves=[Inject("scale", (4, 9))], always=[is_light])
+    [write] = of_kind(clues_of(network), "write")
+    assert [source for source in sources(write) if source.startswith("if")] == tests
+
+
+def test_a_value_that_was_replaced_before_it_was_read_is_no_clue():
+    class Meter(Node):
+        def __init__(self):
+            self.last = self.load = 0
+
+        def receive(self, sender, weight):
+            self.last = weight
+            self.load = 2 * self.last
+
+    moves = [[Inject("scale", 1), Inject("scale", 3)]]
+    clues = clues_of(Network({"scale": Meter()}, moves=moves, always=[is_light]))
+    assert [clue.text for clue in clues] == ["scale.load changes from 2 to 6"]
+
+
+class Picker(Node):
+    def __init__(self):
+        self.costs = {"old": 1}
+        self.best = "old"
+        self.heard = 0
+
+    def receive(self, sender, name):
+        self.heard += 1
+        if name != "noise":
+            self.costs[name] = 1
+            cheapest = min(sorted(self.costs, reverse=True), key=self.costs.get)
+            self.best = cheapest
+
+
+def test_a_value_that_is_chosen_again_is_a_write_and_a_true_conjunct_is_no_clue():
+    def switches(picker):
+        return picker.heard > 0 and picker.best == "new"
+
+    moves = [[Inject("picker", "new"), Inject("picker", "noise")]]
+    [write] = of_kind(
+        clues_of(Network({"picker": Picker()}, moves=moves, eventually_always=[switches])), "write"
+    )
+    assert (write.step, write.text) == (1, "picker.best is assigned again, and stays 'old'")
+    assert [source.split()[0] for source in sources(write)] == ["cheapest", "self.best"]
+
+
+class Till(Node):
+    durable = ("paid",)
+
+    def __init__(self):
+        self.seen = set()
+        self.paid = 0
+
+    def receive(self, sender, bill):
+        if bill not in self.seen:
+            self.seen.add(bill)
+            self.paid += 1
+
+
+def test_a_crash_that_erases_tested_data_is_a_clue():
+    def pays_once(till):
+        return till.paid <= 1
+
+    moves = [[Inject("till", "rent"), Inject("till", "rent")]]
+    network = Network({"till": Till()}, moves=moves, crashes={"till": 1}, always=[pays_once])
+    [crash] = [clue for clue in clues_of(network) if "crash" in clue.text]
+    assert crash.text.startswith("till.seen changes from {'rent'} to set(), as till restarts")
+    assert (crash.step, sources(crash)) == (3, ["if bill not in self.seen:"])
+
+
+class Desk(Program):
+    note = None
+
+    async def main(self):
+        await asyncio.start_server(self.serve, port=80)
+
+    async def serve(self, reader, writer):
+        with suppress(OSError):
+            self.note = await reader.readline()
+            writer.write(b"thanks\n")
+            writer.write_eof()
+        writer.close()
+
+
+class Caller(Program):
+    def __init__(self, exits):
+        self.exits_with_main = exits
+
+    async def main(self):
+        _, self.writer = await asyncio.open_connection("desk", 80)
+        self.writer.write(b"note\n")
+
+
+class Alarm(Program):
+    has_rung = False
+
+    async def main(self):
+        await asyncio.sleep(5)
+        self.has_rung = True
+
+
+def test_what_an_ordinary_close_cuts_off_is_no_clue():
+    def is_quiet(alarm):
+        return not alarm.has_rung
+
+    nodes = {"desk": Desk(), "caller": Caller(exits=True), "alarm": Alarm()}
+    network = Network(nodes, transport="tcp", always=[is_quiet])
+    [trace] = roamcheck.check(network, deviations=0).traces.values()
+    assert "cut off" in {m.fate for m in trace.system.presenter.messages(trace)}
+    assert trace.clues == ()
+
+
+def test_the_data_that_a_disconnect_loses_is_the_clue_and_not_the_handshake():
+    def has_note(desk):
+        return desk.note == b"note\n"
+
+    nodes = {"desk": Desk(), "caller": Caller(exits=False)}
+    network = Network(nodes, transport="tcp", disconnects=1, eventually_always=[has_note])
+    [fate] = clues_of(network, deviations=1)
+    assert "note" in fate.text
+
+
+class Hasty(pubsub.Broker):
+    """Holds its first event until a timer fires, and sends the others at once."""
+
+    def start(self):
+        self.count = 0
+        self.held = []
+
+    def on_publish(self, event):
+        self.count += 1
+        if self.count == 1:
+            self.held.append(event)
+        else:
+            self.send("s1", event)
+
+    def timers(self):
+        return ["release"] if self.held else []
+
+    def timeout(self, name):
+        self.send("s1", self.held.pop())
+
+
+class Filter(pubsub.Subscriber):
+    def start(self):
+        self.seen = set()
+
+    def on_message(self, event):
+        if event not in self.seen:
+            self.seen.add(event)
+            self.deliver(event)
+
+
+def test_an_event_out_of_order_has_the_send_that_overtakes_it_and_not_the_subscribers_filter():
+    model = pubsub.model(Hasty, Filter, brokers=1, moves=0, topics="a", promises=["in_order"])
+    clues = roamcheck.check(model)["in_order"].trace.clues
+    assert clues[0].text.startswith("b1 sends e2")
+    assert sources(clues[0]) == ["if self.count == 1:", 'self.send("s1", event)']
+    assert not any("seen" in source for clue in clues for source in sources(clue))
 
 
 class Reader(pubsub.Subscriber):

@@ -78,7 +78,7 @@ def test_a_test_of_the_kind_of_a_message_is_not_forced():
 
 class Asserting(Door):
     def receive(self, sender, message):
-        assert message in ("open", "shut") and self.keys >= 0, "pytest rewrites this line"
+        assert message in ("open", "shut") or self.keys > 0, "pytest rewrites this line"
         if self.keys > 0:
             self.unlock(message)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from types import FrameType
 from typing import Any
@@ -122,12 +123,16 @@ def property_reads(case: Investigation) -> list[Read]:
     found = false_predicates(trace.model, prop, trace.violation, trace.vectors, trace.loop_start)
     for predicate, state in found:
         watch = ReadWatch(case, state)
-        if predicate.explain and case.can_rerun:
+        if case.can_rerun:
             previous = sys.gettrace()
             sys.settrace(watch)
-            try:  # this calls the property on copies, bypassing caches and purity checks
-                values = tuple(state[slot] for slot in predicate.reads)
-                reasons = predicate.explain(values, lambda reason, _: reason.text, True)
+            values = tuple(state[slot] for slot in predicate.reads)
+            reasons: Sequence[str] = ()
+            try:
+                if predicate.explain:  # calls the property on copies, without caches and guards
+                    reasons = predicate.explain(values, lambda reason, _: reason.text, True)
+                else:
+                    predicate.check(values)
             finally:
                 sys.settrace(previous)
             if len(reasons) == 1 and prop.kind is not PropertyKind.EVERY_STATE:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import replay
+from roamcheck import check, replay, variant
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.page import detail_markup
 from roamcheck.checker.papers.presenter.changes import format_value
@@ -13,6 +13,7 @@ from roamcheck.checker.papers.presenter.clues import ScenarioInvestigation
 from roamcheck.checker.papers.presenter.trace import config_of
 from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.spec.messages import UNKNOWN, Entry, Rep
+from roamcheck.spec.state import Broker
 
 TRACES = Path(__file__).parents[3] / "traces"
 
@@ -54,3 +55,15 @@ def test_the_collapsed_clues_of_a_page_escape_their_text():
     markup = detail_markup(replace(view, clues=(Clue("write", 1, "<img>"),)), shows_clues=False)
     assert markup.count("&lt;img&gt;") == 2
     assert "<img>" not in markup
+
+
+def has_first_stamps(broker: Broker):
+    return all(stamp.t < 2 for _, stamp in broker.timestamps)
+
+
+def test_a_clue_about_an_added_property_cites_the_field_that_it_reads():
+    protocol = variant("mft-pubsub", always=[has_first_stamps])
+    result = check("client-then-broker", protocol=protocol, properties=["has_first_stamps"])
+    [trace] = result.traces.values()
+    writes = [clue.text for clue in trace.clues if clue.kind == "write"]
+    assert "timestamp" in writes[0], writes

@@ -395,6 +395,9 @@ class Reporter:
             rows.append((real.system.label(name), *verdicts, remark + real[name].cells()[2]))
         columns = ("property", "real", "ideal", "details (real)")
         report.property_table(columns, rows, [paths.get(name) for name in names])
+        limits = dict.fromkeys(real.limits_of_other_verdicts() + ideal.limits_of_other_verdicts())
+        for line in outcome_lines(limits):
+            report.say(line)
 
     def print_traces(self, result: Result) -> None:
         """Print the traces that `--tell` selects: by default, the main failure and exceptions."""

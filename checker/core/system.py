@@ -35,7 +35,7 @@ from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import CodedWarning
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.trace import Presenter
+    from roamcheck.checker.core.traces.trace import Presenter, Trace
     from roamcheck.model.runtime.log import NodeConfig
     from roamcheck.nodes.guards.purity import Guards
 
@@ -91,6 +91,13 @@ class System(ABC):
     @abstractmethod
     def heading(self) -> list[str]:
         """Return a line that names the model, then the lines that state its assumptions."""
+
+    def used_assumptions(self, trace: Trace) -> Iterable[str]:
+        """Return the assumptions that allow something which happens in the trace, such as a loss.
+
+        An assumption that only rules runs out, such as FIFO order, cannot cause a counterexample.
+        """
+        return ()
 
     def fault_model(self) -> list[str]:
         """Return the phrases that state the assumed faults.

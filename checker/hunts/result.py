@@ -13,7 +13,7 @@ from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.wording.display import display_heading, display_name
-from roamcheck.checker.support.facts import Coverage, as_coverage, coverage_line, detail
+from roamcheck.checker.support.facts import Coverage, as_coverage, as_fact, coverage_line, detail
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.stats import Stats
@@ -127,7 +127,8 @@ class SeedResult(Result, Generic[F]):
         if finding is None or (own := finding.assumptions()) is None:
             return ending
         usual = display_heading(self.system.fault_model_lines()[0])
-        facts = [display_heading(own) if fact == usual else fact for fact in ending.facts]
+        text = display_heading(own.text)
+        facts = [as_fact(f).reworded(own.label, text) if f == usual else f for f in ending.facts]
         return ending._replace(facts=facts)
 
     def explain(self, name: str, expectation: str) -> str:

@@ -124,6 +124,9 @@ class ScenarioSystem(System):
     def heading(self) -> list[str]:
         return [*map(display_heading, self.stored_heading())]
 
+    def used_assumptions(self, trace: Trace) -> Iterator[str]:
+        return assumed(self.config, self.unlimited_losses, {step.action for step in trace.steps})
+
     def stored_heading(self) -> list[str]:
         config = self.config
         variant = config.variant

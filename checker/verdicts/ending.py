@@ -107,6 +107,8 @@ class Ending(NamedTuple):
         exit_reason: Why the two codes differ. Empty if the code explains itself, as 130 does.
         clues: How the counterexample came about.
         has_counterexample: Whether a trace shows the failure, so that search limits do not matter.
+        violated: The violated properties. They are listed unless a fact "violated" is in the block.
+        aside: The labels of the facts to print above the verdict, since they are not its cause.
     """
 
     word: Word
@@ -120,6 +122,8 @@ class Ending(NamedTuple):
     exit_reason: str = ""
     clues: Sequence[Clue] = ()
     has_counterexample: bool = False
+    violated: Sequence[str] = ()
+    aside: Sequence[str] = ()
 
     def showing(self, trace: Counterexample) -> Ending:
         """Return the ending with the places and the clues of its counterexample."""

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.support.facts import Coverage, Fact, as_coverage, coverage_line, labelled
+from roamcheck.checker.support.facts import Coverage, Fact, as_coverage, coverage_line
 from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.checker.support.text import plural
 from roamcheck.nodes.support.records import record
@@ -184,7 +184,7 @@ class Stats:
 
     def collision_facts(self) -> list[str]:
         line = f"fingerprints collide with probability < {self.collision_bound:.0e}"
-        return [labelled("hashing", line)] if self.collision_bound else []
+        return [coverage_line("hashing", line)] if self.collision_bound else []
 
     def to_json(self) -> dict[str, Any]:
         common: dict[str, Any] = {

@@ -96,11 +96,11 @@ class Waiter(Node):
 # ---- the summary and the assumptions -------------------------------------------------------------
 
 
-def test_output_ends_with_the_answer_and_the_assumptions(run):
+def test_output_ends_with_the_answer(run):
     process = run("check")
     block = closing(process.stdout).text
     assert block.startswith("FAILED counters: small is violated; all 169 states explored")
-    assert "assumes FIFO links, which lose messages only when they are down" in block
+    assert "assumes" not in block
     assert "violated after" not in process.stderr
 
 
@@ -157,7 +157,6 @@ def test_budget_that_begins_with_an_exemption_is_stated():
 
 def test_early_timeouts_are_mentioned_if_a_node_has_timers():
     nodes = {"a": Waiter(), "b": Waiter()}
-    assert "named after a neighbour waits until" in check(Network(nodes)).heading()[1]
     assert "at most 1 early timeout" in repr(check(Network(nodes, early_timeouts=1)))
 
 

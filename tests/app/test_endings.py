@@ -71,6 +71,9 @@ def test_the_default_text_has_every_limit_of_its_result(run, line, monkeypatch):
             if block.word == "FAILED" and isinstance(fact, Coverage):
                 assert f"  {fact.label} " not in block.text
                 continue
+            has_holding = any(each.status == "holds" for each in result.properties.values())
+            if block.word == "FAILED" and as_fact(fact).label == "assumes" and not has_holding:
+                continue
             assert flat(as_fact(fact).text) in flat(done.stdout) or re.fullmatch(DETAILS, fact)
         for warning in result.notices:
             assert warning.code in block.text

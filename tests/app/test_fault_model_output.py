@@ -31,11 +31,10 @@ def test_result_states_the_fault_model_with_the_final_tick(run, options):
         assert phrase in result._repr_html_()
 
 
-def test_failed_assertion_states_the_fault_model():
-    with pytest.raises(
-        AssertionError, match="assumes    FIFO links, which lose messages only when they are down"
-    ):
-        check(pair(always=[few])).assert_holds()
+def test_failed_assertion_omits_the_assumptions_that_its_trace_does_not_use():
+    with pytest.raises(AssertionError) as raised:
+        check(pair(always=[few], losses=1)).assert_holds()
+    assert "assumes" not in str(raised.value)
 
 
 def test_capacity_is_named_only_if_it_was_exceeded():

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
+from roamcheck.checker.core.networks.assumptions import KEYWORDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import Row
@@ -27,13 +28,6 @@ from roamcheck.nodes.values.identity import identity
 from .deadline import Deadline
 from .growth import diagnosis_of
 
-# Maps a fault step's action to the `Network` keyword that enables it. Other fault steps carry their
-# keyword in the argument `budget`.
-KEYWORDS = {
-    "lose": "losses",
-    "deliver again later": "duplicates",
-    "timeout too early": "early_timeouts",
-}
 SAMPLING_ADVICE = "Random runs get through many ticks sooner: try `roamcheck hunt`."
 MIN_FACTOR = 1.5  # a feature that multiplies the states by less is not reported
 # A handler call costs as much as this many states. A count also ends if its calls cost too much.

@@ -5,15 +5,28 @@ Assumptions that cannot affect the network are left out.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import ast
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most, node_classes
 from roamcheck.model.compiler.faults.registry import assumed_faults, dropping_faults
+from roamcheck.model.compiler.steps import CUTTING
+from roamcheck.model.interface import Step
 from roamcheck.model.network import ALL, DefaultTransport, Move, Network, Walk
 from roamcheck.nodes.guards.lint import Mentions
 from roamcheck.nodes.handlers import LINK_EVENTS, has_method, has_user_method
 from roamcheck.nodes.learned import Learned
+
+# The `Network` keyword that allows each action. Steps of other faults have the argument "budget".
+KEYWORDS = {
+    "lose": "losses",
+    "lose duplicate": "losses",
+    "deliver again later": "duplicates",
+    "timeout too early": "early_timeouts",
+}
 
 
 def assumed(net: Network, learned: Learned) -> Iterator[str]:
@@ -33,6 +46,23 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
         yield from timer_assumptions(net)
     if net.may and net.at_most != ALL:
         yield at_most(net.at_most, "move from `may`", "moves from `may`")
+
+
+def used(net: Network, learned: Learned, steps: Sequence[Step]) -> list[str]:
+    """Return the phrases that allow something which happens in `steps`, such as a crash.
+
+    They are the phrases that the network would lose if it allowed none of those things.
+    """
+    taken = {KEYWORDS.get(step.action, dict(step.arguments).get("budget")) for step in steps}
+    if any(CUTTING in step.arguments for step in steps):
+        taken.add("crashes")
+    if net.duplicates == ALL:  # a repeated delivery may then be an ordinary step
+        taken.add("duplicates")
+    withdrawn: dict[str, Any] = {name: 0 for name in taken if name}
+    stricter = replace(net, **withdrawn, order="fifo", latency=None, late_accepts=False)
+    # A fault that is allowed changes the phrase on links too, so exclude each of its FIFO forms.
+    unused = {*assumed(stricter, learned), next(link_assumptions(replace(net, order="fifo")))}
+    return [phrase for phrase in assumed(net, learned) if phrase not in unused]
 
 
 def link_assumptions(net: Network) -> Iterator[str]:
@@ -95,8 +125,48 @@ def may_reconnect(net: Network, learned: Learned) -> bool:
 
 def timer_assumptions(net: Network) -> Iterator[str]:
     timed = [kind for _, kind in node_classes(net) if has_method(kind, "timeout")]
+    # Only a `timeout` handler that the user wrote can have a timer named after a neighbour.
+    own = {kind for kind in timed if has_user_method(kind, "timeout")}
     if timed and net.early_timeouts:
         yield at_most(net.early_timeouts, "early timeout", "early timeouts")
-    elif any(has_user_method(kind, "timeout") for kind in timed):
-        # Only a `timeout` handler that the user wrote can have a timer named after a neighbour.
+    elif own and not {None, *net.initial_nodes()[0]}.isdisjoint(timer_names(own)):
         yield "a timer that is named after a neighbour never fires early"
+
+
+def timer_names(kinds: set[type]) -> Iterator[object]:
+    """Yield the names of the timers in the nodes' source, and None for any that is no literal."""
+    from roamcheck.nodes.analysis.syntax_trees import parse_functions  # slow to import
+
+    code = Mentions(*kinds, reads_large_libraries=False).code
+    functions, unreadable = parse_functions(
+        (c, scope) for c, scope in code if c.co_name == "timers" or "set_timer" in c.co_names
+    )
+    # A `timers` that is a lambda, an alias or a wrapper has another name, so it was not read.
+    methods = (getattr(k, "timers", None) for k in kinds if has_user_method(k, "timers"))
+    read = {function.code for function in functions if function.code.co_name == "timers"}
+    if (
+        unreadable
+        or not functions
+        or any(getattr(m, "__code__", None) not in read for m in methods)
+    ):
+        yield None
+    for function in functions:
+        nodes = [*ast.walk(function.tree)]
+        first_arguments = {n.func: n.args[0] for n in nodes if isinstance(n, ast.Call) and n.args}
+        for node in nodes:
+            if isinstance(node, ast.Attribute) and node.attr == "set_timer":
+                yield from literals(first_arguments.get(node))
+            elif function.code.co_name == "timers" and isinstance(
+                node, ast.Return | ast.Yield | ast.YieldFrom
+            ):
+                yield from literals(node.value)
+
+
+def literals(tree: ast.AST | None) -> list[object]:
+    """Return the constant, keys or items that an expression may have; None for an unknown one."""
+    match tree:
+        case ast.Dict(parts) | ast.List(parts) | ast.Set(parts) | ast.Tuple(parts):
+            return [value for part in parts for value in literals(part)]
+        case ast.IfExp(_, first, second):
+            return literals(first) + literals(second)
+    return [tree.value if isinstance(tree, ast.Constant) else None]

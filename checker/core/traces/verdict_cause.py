@@ -6,10 +6,13 @@ kind of property.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from roamcheck.checker.core.wording.closing import MAX_CAUSE_ROWS
+from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.core.wording.paths import MAX_VALUE
 from roamcheck.checker.core.wording.shortening import abridged, cut_middle
-from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.facts import Fact, as_coverage, as_fact
 from roamcheck.checker.support.text import wrap_words
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.violation import Violation
@@ -59,6 +62,16 @@ def cause_line(trace: Trace) -> str:
     if values and len(values) < len(violation.values):
         line += "; …"
     return line if fits(line) else cut_middle(line, (MAX_CAUSE_ROWS - 1) * CAUSE_WIDTH)
+
+
+def narrowed_to(trace: Trace, heading: Iterable[str]) -> list[str]:
+    """Return a heading's facts, with only those assumptions shown that a counterexample uses.
+
+    The full list of assumptions is left to `-v`.
+    """
+    facts = [as_coverage(f) if f.label == "assumes" else f for f in map(as_fact, heading)]
+    used = display_heading("; ".join(trace.system.used_assumptions(trace)))
+    return [*facts, Fact("assumes", used, f"the trace assumes: {used}")] if used else [*facts]
 
 
 def start_hints(trace: Trace) -> list[str]:

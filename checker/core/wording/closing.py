@@ -48,25 +48,25 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
     """Return the lines of the closing block, wrapped and with control characters escaped.
 
     The verdict must stay on the screen, but no fact that limits it may be left out. So if the block
-    is too tall, the longest facts move above the verdict, and a row "see above" names them. The
-    details that `-v` adds also go above the verdict.
+    is too tall, the longest facts move above the verdict, but the names of the violated properties
+    stay. The details that `-v` adds also go above the verdict.
     """
     facts = [*map(as_fact, ending.facts), *exit_facts(ending)]
     below = by_label(fact for fact in facts if not needs_verbose(fact, ending))
-    above: dict[str, list[str]] = {}
+    above = {label: below.pop(label) for label in ending.aside if label in below}
+    violated = by_label([Fact("violated", ", ".join(ending.violated))])
 
     def block(paint: Paint) -> list[str]:
-        labels = " and ".join(f'"{label}"' for label in above)
-        pointer = {"see above": [f"for {labels}, which would not fit here"]} if above else {}
         return [
             *verdict_lines(ending, paint),
             *clue_lines(ending.clues, text_width(), paint),
-            *row_lines(below | pointer, paint),
+            *row_lines(violated | below, paint),
             *help_lines(ending.commands[:1], paint),
         ]
 
     while below and height(block(unpainted)) > SCREEN_ROWS:
-        longest = max(below, key=lambda label: height(row_lines({label: below[label]})))
+        movable = [label for label in below if label != "violated"] or below
+        longest = max(movable, key=lambda label: height(row_lines({label: below[label]})))
         above[longest] = below.pop(longest)
     lines: list[str] = []
     if is_verbose:

@@ -69,38 +69,45 @@ def readings_text(config: ScenarioConfig) -> str:
     )
 
 
-def assumed(config: ScenarioConfig, unlimited_losses: str | None = None) -> Iterator[str]:
-    """Yield the name of the preset of network assumptions, then a phrase for each assumption."""
+def assumed(
+    config: ScenarioConfig, unlimited_losses: str | None = None, actions: set[str] | None = None
+) -> Iterator[str]:
+    """Yield the name of the preset of network assumptions, then a phrase for each assumption.
+
+    Given a trace's `actions`, omit the faults that it lacks, and what only rules runs out.
+    """
     assume = config.assume.with_world_defaults()
     yield f"world {assume.world_text()} ({NOTICES[assume.notice]})"
     # The protocol OVERLAY sends no messages other than heartbeats.
     if config.protocol != OVERLAY:
-        yield from message_assumptions(config, unlimited_losses)
+        yield from message_assumptions(config, unlimited_losses, actions)
     if (overlay := config.scenario.overlay) is not None:
         # `misses` is the number of missed rounds that a broker tolerates.
         yield f"a broker tolerates {plural(overlay.misses, 'missed heartbeat')}"
-        for kind, count in (("lost", overlay.lost), ("late", overlay.late)):
-            if count:
+        for kind, count, action in ("lost", overlay.lost, "miss"), ("late", overlay.late, "delay"):
+            if count and (actions is None or action in actions):
                 yield f"at most {plural(count, f'{kind} heartbeat')}"
         # The fixed assumptions of the heartbeat model, by their names in the manual.
         yield f"heartbeats: flood, timeout{'' if config.protocol == OVERLAY else ', exchange'}"
 
 
-def message_assumptions(config: ScenarioConfig, unlimited_losses: str | None) -> Iterator[str]:
+def message_assumptions(
+    config: ScenarioConfig, unlimited_losses: str | None, actions: set[str] | None
+) -> Iterator[str]:
     assume = config.assume.with_world_defaults()
     free = config.scenario.free
     when = "at once" if assume.bounce == "atomic" else "later"
     yield IN_FLIGHT[assume.in_flight].format(when=when)
-    if assume.client_links == "instant":
+    if assume.client_links == "instant" and actions is None:
         yield "instant client links"
-    if assume.radio == "reliable":
+    if assume.radio == "reliable" and actions is None:
         yield "reliable radio"
-    else:
+    elif assume.radio != "reliable" and (actions is None or "lose" in actions):
         kinds = f" ({' '.join(assume.lossy)})" if assume.lossy else ""
         awareness = "which the sender detects" if assume.radio == "detected" else "silently"
         lost = f"at most {plural(free.losses, 'message')}{kinds}"
         if unlimited_losses is not None:
             lost = unlimited_losses.format(kinds=kinds)
         yield f"the radio loses {lost}, {awareness}"
-    if free.repeats:
+    if free.repeats and (actions is None or "repeat" in actions):
         yield f"at most {plural(free.repeats, 'premature retransmission')}"

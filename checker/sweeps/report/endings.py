@@ -86,6 +86,7 @@ def checks_ending(verdict: SweepVerdict) -> Ending:
         cause=cause_of(verdict),
         facts=[*outcome_facts(verdict), *assumption_facts(verdict)],
         exit_reason="no job has found a violation",
+        aside=("assumes", "varies") if word is Word.FAILED and not counts["holds"] else (),
     )
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, height, outcome_lines
-from roamcheck.checker.support.facts import Fact, as_fact
+from roamcheck.checker.support.facts import as_fact
 from roamcheck.checker.support.text import escape_controls, wrap_words
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.hunt_comparison import ANY
@@ -35,7 +35,6 @@ def print_rates(summary: Summary | None, ending: Ending) -> Ending:
     facts = [as_fact(fact) for fact in ending.facts if fact != CUT_SHORT]  # the table says it
     # With -v, the closing block would print its details between the table and the verdict.
     moved = [f for f in facts if (report.is_verbose() if f.is_detail else f.label in MOVABLE)]
-    facts.append(Fact("see above", "for the bounds and assumptions"))
     ending = ending._replace(facts=[fact for fact in facts if fact not in moved])
     table = rate_lines(rate_table(summary))
     lines = ["", *outcome_lines(moved), "", *table]

@@ -327,7 +327,7 @@ def test_the_fixture_hunts(roamcheck):
     roamcheck(MODEL, nodes="2-6", examples=10).holds()
     faulty = roamcheck(MODEL, nodes="4-6", params={"forgets": True}, first=True)
     faulty.violated("in_step")
-    with pytest.raises(pytest.fail.Exception, match=r"links +at the start: n\d+"):
+    with pytest.raises(pytest.fail.Exception, match=r"found +seed \d+"):
         faulty.holds()
 
 

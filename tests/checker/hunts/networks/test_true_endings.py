@@ -88,7 +88,7 @@ def test_a_burst_is_shown_with_its_true_sizes_and_without_the_usual_bounds():
     result = hunt(spooling, params={"brokers": 1}, examples=60, first=True, workers=1)
     block = flat(closing_text(result.ending()))
     assert "with bursts" in block
-    assert ("FIFO" in block, "events" in block, "each run" in block) == (True, False, False)
+    assert ("FIFO" in block, "events" in block, "each run" in block) == (False, False, False)
 
     # Only what became smaller is called shrunk.
     finding = result.findings[0]

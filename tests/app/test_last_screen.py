@@ -1,0 +1,111 @@
+"""After a failure, the closing block keeps the cause and what is violated, and little else."""
+
+import pytest
+
+from roamcheck import Network, Node, check, simulate
+from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, closing_text, height
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.verdicts.ending import Ending, Word
+from support.endings import closing, flat
+
+
+class Sender(Node):
+    def start(self):
+        self.send("sink", "x")
+
+
+class Sink(Node):
+    def __init__(self):
+        self.count = 0
+
+    def receive(self, sender, message):
+        self.count += 1
+
+
+def once(sink):
+    return sink.count <= 1
+
+
+def never(sink):
+    return sink.count == 0
+
+
+def few(sink):
+    return sink.count <= 5
+
+
+def network(*always):
+    nodes = {"source": Sender(), "sink": Sink()}
+    return Network(nodes, always=always, losses=1, duplicates=1, disconnects=1)
+
+
+def test_a_failure_shows_only_the_faults_of_its_trace():
+    result = check(network(once))
+    assert closing(repr(result)).text.endswith("assumes at most 1 duplicate")
+    assert "lost message" not in repr(result)
+    assert "at most 1 lost message" in flat(closing_text(result.ending(), is_verbose=True))
+    assert "at most 1 disconnect" in result.to_json()["fault_model"]
+
+
+def test_a_property_that_holds_beside_a_failure_keeps_its_assumptions():
+    text = repr(check(network(once, few)))
+    assert "at most 1 lost message" in flat(text.partition("FAILED")[0])
+    assert "lost message" not in closing(text).text
+
+
+@pytest.mark.parametrize("run", [check, simulate])
+def test_the_block_lists_the_violated_properties(run):
+    def also_never(sink):
+        return not sink.count
+
+    assert "violated never, also_never" in closing(repr(run(network(never, also_never)))).text
+
+
+def test_a_crowded_block_keeps_the_violated_properties_and_has_no_pointer(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    facts = [Fact("violated", "rate\n" * 30), Fact("assumes", "premise")]
+    lines = closing_lines(Ending(Word.FAILED, "m", facts=facts, violated=["p", "q"]))
+    assert lines[-2:] == ["FAILED  m", "  violated   p, q"]
+    assert height(lines) > SCREEN_ROWS
+
+
+class Retrier(Node):
+    def start(self):
+        self.set_timer("retry")
+
+    def timeout(self, name):
+        pass
+
+
+class Prober(Retrier):
+    def start(self):
+        self.set_timer("sink")
+
+
+class Computer(Retrier):
+    def start(self):
+        self.set_timer("".join(["si", "nk"]))
+
+
+class Lister(Node):
+    def timers(self):
+        return {"retry": 1} if self else {}
+
+    def timeout(self, name):
+        pass
+
+
+class Aliased(Retrier):
+    def peers(self):
+        return {"sink": 1}
+
+    timers = peers
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_stated"),
+    [(Retrier, False), (Lister, False), (Prober, True), (Computer, True), (Aliased, True)],
+)
+def test_a_pass_mentions_timers_named_after_neighbours_only_if_it_may_have_one(kind, is_stated):
+    result = check(Network({"node": kind(), "sink": Sink()}))
+    assert ("named after a neighbour" in closing(repr(result)).text) == is_stated

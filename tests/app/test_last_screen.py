@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import Network, Node, check, simulate
+from roamcheck import Inject, Network, Node, check, simulate
 from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, closing_text, height
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.ending import Ending, Word
@@ -67,6 +67,36 @@ def test_a_crowded_block_keeps_the_violated_properties_and_has_no_pointer(monkey
     lines = closing_lines(Ending(Word.FAILED, "m", facts=facts, violated=["p", "q"]))
     assert lines[-2:] == ["FAILED  m", "  violated   p, q"]
     assert height(lines) > SCREEN_ROWS
+
+
+class Visitor(Node):
+    def __init__(self):
+        self.has_rung = False
+
+    def actions(self):
+        return [] if self.has_rung else ["ring"]
+
+    def act(self, action):
+        self.has_rung = True
+        self.send("sink", "x")
+
+
+def reached(sink):
+    return sink.count > 0
+
+
+@pytest.mark.parametrize(
+    ("nodes", "options", "named"),
+    [
+        ({"visitor": Visitor()}, {}, "ring"),
+        ({}, {"may": [Inject("sink", "knock")], "at_most": 1}, "knock"),
+        ({}, {"crashes": 1}, None),
+    ],
+)
+def test_an_idle_end_names_the_optional_step_but_no_fault(nodes, options, named):
+    result = check(Network({"sink": Sink(), **nodes}, eventually_always=[reached], **options))
+    hint = closing(repr(result)).text.partition(" hint ")[2]
+    assert named in hint and "need not happen" in hint if named else not hint
 
 
 class Retrier(Node):

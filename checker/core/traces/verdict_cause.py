@@ -7,20 +7,26 @@ kind of property.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 
 from roamcheck.checker.core.wording.closing import MAX_CAUSE_ROWS
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.core.wording.paths import MAX_VALUE
 from roamcheck.checker.core.wording.shortening import abridged, cut_middle
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact
+from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.text import wrap_words
-from roamcheck.model.interface import PropertyKind
+from roamcheck.model.compiler.budget import RENEW
+from roamcheck.model.interface import PropertyKind, StepKind
 from roamcheck.nodes.violation import Violation
 
 from .conclusion import displayed_violation, earlier_node_texts, false_parts, violation_line
+from .elapsed import is_tick
+from .execution import execute_step
 from .offending import MAX_VALUES, item_rank
-from .trace import Trace
+from .trace import Trace, TraceStep
 
+LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.RUN)
 CAUSE_WIDTH = 78
 VALUE_LIMITS = (MAX_VALUE, 80, 50, 30)  # characters per value, tried until the cause fits
 
@@ -72,6 +78,34 @@ def narrowed_to(trace: Trace, heading: Iterable[str]) -> list[str]:
     facts = [as_coverage(f) if f.label == "assumes" else f for f in map(as_fact, heading)]
     used = display_heading("; ".join(trace.system.used_assumptions(trace)))
     return [*facts, Fact("assumes", used, f"the trace assumes: {used}")] if used else [*facts]
+
+
+def idle_hints(trace: Trace) -> list[str]:
+    """Return a row that names the optional steps enabled where a liveness counterexample ends."""
+    prop = trace.prop
+    is_liveness = prop is not None and prop.kind in LIVENESS_KINDS and prop.deadline is None
+    if not is_liveness or trace.error or trace.loop_start not in (None, trace.length):
+        return []
+    texts: dict[str, None] = {}
+    model = trace.model
+    # The verdict must print even if a step outside the trace raises. Its output is hidden.
+    with (
+        suppress(Exception),
+        trace.system.imports(),
+        HandlerOutput().diverted(runs_own_handlers=True),
+    ):
+        for index, step in enumerate(model.steps):
+            is_fault = any(key in ("budget", "cut") for key, _ in step.arguments)
+            is_internal = is_tick(step) or step.action == RENEW
+            if step.kind is StepKind.MAY and not (is_fault or is_internal):
+                done = execute_step(trace.system.presenter, model, 0, index, trace.vectors[-1])
+                if isinstance(done, TraceStep):
+                    texts[f'"{cut_middle(str(done), MAX_VALUE)}"'] = None
+    if not texts:
+        return []
+    first, *others = texts
+    more = f" (or {len(others)} more)" if others else ""
+    return [Fact("hint", f"the run may end here: {first}{more} is optional, and need not happen")]
 
 
 def start_hints(trace: Trace) -> list[str]:

@@ -29,13 +29,13 @@ from roamcheck.checker.core.results.rebuilt import indices_in, path_in, position
 from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
-    execute_step,
     why_disabled,
     with_violation,
 )
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import T
 from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
 from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node, with_times

@@ -18,13 +18,13 @@ from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
     enabled_steps,
-    execute_step,
     next_tick,
     why_disabled,
 )
 from roamcheck.checker.core.system import System
 from roamcheck.checker.core.traces.conclusion import displayed_violation
 from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.trace import Trace, TraceStep
 from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended, in_real_time
 from roamcheck.checker.verdicts.conflict import Conflict

@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.checker.core.system import System
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.lassos import is_recurrent
 from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
 from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, with_times
@@ -27,7 +28,6 @@ from roamcheck.nodes.values.identity import identity
 
 from .replay import (
     enabled_steps,
-    execute_step,
     next_tick,
     no_violation_error,
     why_disabled,

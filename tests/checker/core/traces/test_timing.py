@@ -13,11 +13,11 @@ from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
     enabled_steps,
-    execute_step,
 )
 from roamcheck.checker.core.traces.countdowns import without_countdowns
 from roamcheck.checker.core.traces.differences import Constraint, solve_differences
 from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.timing import Timing, solve
 from roamcheck.checker.verdicts.conflict import Conflict
 from roamcheck.model.compiler.durations import model_tick

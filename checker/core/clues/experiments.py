@@ -211,5 +211,12 @@ def experiment_clue(case: Investigation, trial: Trial) -> Clue:
     # one.
     if case.callers(trial.step) == [trial.node]:
         forced += f" in {trial.node}"
-    text = f"experiment: with {test} {forced}, this run passes"
-    return Clue("experiment", trial.step, text, tuple(case.cite_test(trial.statement)))
+    lines = tuple(case.cite_test(trial.statement))
+    statements = case.record(trial.step, trial.node).statements
+    if sum(each.tree is trial.statement.tree for each in statements) > 1:
+        # All evaluations in the step are forced, so the values of one would mislead.
+        forced += " each time"
+        lines = (lines[0]._replace(remark=""),)
+    return Clue(
+        "experiment", trial.step, f"experiment: with {test} {forced}, this run passes", lines
+    )

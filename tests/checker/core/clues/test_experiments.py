@@ -76,6 +76,19 @@ def test_a_test_of_the_kind_of_a_message_is_not_forced():
     assert experiments(roamcheck.check(house(Dispatching()))) == []
 
 
+class Searching(Door):
+    def receive(self, sender, message):
+        for key in (1, 2):
+            if key < self.keys:
+                self.unlock(message)
+
+
+def test_a_test_that_runs_twice_in_a_step_is_quoted_without_the_values_of_one_run():
+    [clue] = experiments(roamcheck.check(house(Searching())))
+    assert "forced true in door each time" in clue.text
+    assert [line[1:] for line in clue.lines] == [("if key < self.keys:", "")]
+
+
 class Asserting(Door):
     def receive(self, sender, message):
         assert message in ("open", "shut") or self.keys > 0, "pytest rewrites this line"

@@ -29,23 +29,31 @@ from .advice import further_checks, model_flags, with_bursts, with_ideal_world, 
 
 @click.command(
     cls=QuestionCommand,
-    everyday="--set --property --losses --strict --accept --first --seconds --deviations"
-    " --max-states --nodes --concurrent-moves --world --protocol --open --traces --json",
-    epilog="Example: roamcheck check protocol.py --losses 2 --open",
+    everyday="--set --property --protocol --brokers --nodes --losses --first --seconds --strict"
+    " --deviations --open --json",
 )
-@click.argument("models", nargs=-1, metavar="MODEL…")
+@click.argument("models", nargs=-1, metavar="[MODEL…]")
 @click.option(
     "--without", multiple=True, type=click.Choice(["partial-order", "symmetry"]), hidden=True
 )
 def check(models: tuple[str, ...], without: tuple[str, ...], **flags: Any) -> None:
-    """Explore all interleavings of each MODEL and give a verdict per property.
+    """Try every execution, and give a verdict for each property.
 
+    \b
+    Examples:
+      roamcheck check client-then-broker       a scenario of the papers
+      roamcheck check mine.py --brokers 2      your variant on every small tree
+      roamcheck check protocol.py --losses 1   your protocol, losing a message
+      roamcheck check routing.py --nodes 3     your protocol on every graph
+
+    Exit code: 0 all hold, 1 violated, 2 bad input, 3 undecided.
+    \f
     MODEL is FILE.py, FILE.py:NAME, package.module:NAME, FILE.toml or a bundled scenario.
 
     With --nodes 3, check MODEL on every graph of that size, under any number of moves, or at most
-    --moves. With --brokers 2-3 and no MODEL, check every network of a publish/subscribe protocol.
+    --moves. With --brokers 2-3, check every network of a variant or of a bundled protocol.
 
-    Exit code: 0 all hold, 1 a property is violated, 2 bad input, 3 undecided, 130 interrupted.
+    An interrupted check exits with 130.
     """
     if without:  # `--without symmetry` does nothing: only partial-order reduction exists
         report.warn("warning: --without is deprecated; use --no-reduction")

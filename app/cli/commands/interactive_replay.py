@@ -140,8 +140,8 @@ class Session:
             return f"unknown node or channel {name!r}; choose from {', '.join(names)}"
         lines = []
         for index, (slot, value) in enumerate(zip(names, self.state, strict=True)):
-            # Without a name, show every slot except the empty channels.
-            if slot == name or (not name and value != ()):
+            # Without a name, show every slot except the empty channels and the unset flags.
+            if slot == name or (not name and value != () and value is not False):
                 content = self.trace.slot_lines(self.position, index)
                 lines += [slot, *(INDENT + line for line in content)]
         return "\n".join(lines)

@@ -17,6 +17,8 @@ from roamcheck.app.cli.options.common import (
     warn_of_params,
     warn_unused,
 )
+from roamcheck.app.cli.options.flags import Flag
+from roamcheck.app.cli.options.help_all import help_all_option
 from roamcheck.app.cli.restart import restart_for_trace
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker import recordings
@@ -44,33 +46,26 @@ EXPORTERS = {"mermaid": export.mermaid, "itf": export.itf}
 PAGE_FORMATS = ("html", "svg", "shiviz")
 
 
-@click.command("replay", epilog="Example: roamcheck replay traces/figure-3.jsonl --open")
+@click.command("replay")
 @click.argument("path", metavar="TRACE")
 @click.option(
     "--step",
+    cls=Flag,
     type=click.IntRange(min=0),
     metavar="N",
-    help="Show only step N, with the full state of each node and channel that it changes.",
+    help="Show only step N, with the full state of what it changes.",
 )
-@click.option(
-    "--interactive",
-    is_flag=True,
-    help="Step through the trace at a prompt: next, previous, go, state, enabled, why, take.",
-)
+@click.option("--interactive", is_flag=True, help="Step back and forth at a prompt.")
 @click.option(
     "--to",
     "form",
     type=click.Choice(["text", "steps", *PAGE_FORMATS, *EXPORTERS]),
     default="text",
-    help="Output format. steps is text that folds no step; html is a self-contained page; svg is"
-    " its sequence chart.",
+    metavar="FORMAT",
+    help="text (default), steps, html, svg, shiviz, mermaid or itf.",
 )
 @click.option("--open", "opens", is_flag=True, help="Write an HTML page beside TRACE and open it.")
-@click.option(
-    "--steps-only",
-    is_flag=True,
-    help="Run the same schedule against changed code, and say whether the violation remains.",
-)
+@click.option("--steps-only", is_flag=True, help="Take the same steps with changed code.")
 @click.option(
     "--set",
     "given",
@@ -83,6 +78,7 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
     "--protocol", metavar="FILE.py", help="The variant to replay a scenario's trace with."
 )
 @common_options
+@help_all_option
 def replay_command(
     path: str,
     step: int | None,
@@ -95,14 +91,22 @@ def replay_command(
     protocol: str | None,
     json_to: str | None,
 ) -> None:
-    """Re-execute TRACE step by step, show what changed, and re-evaluate its property.
+    """Run a saved failure again, and show what each step changes.
 
-    A breakpoint() in a node then stops in the debugger, once for each time that the run passes it.
+    \b
+    Examples:
+      roamcheck replay TRACE --open                           as a sequence chart
+      roamcheck replay TRACE --protocol mine.py --steps-only  does my fix help?
 
-    Exit code: 0 the steps and the violation reproduce, 2 bad input, 4 it does not replay.
+    Exit code: 0 it replays, 2 bad input, 4 it does not replay.
 
-    With --steps-only: 0 the violation is gone, 1 it remains or a handler raises, 2 bad input,
-    3 undecided, 4 a step is no longer possible.
+    With --steps-only: 0 the violation is gone, 1 it remains or a handler raises, 3 undecided, 4 a
+    step is no longer possible.
+    \f
+    The format steps is text that folds no step, html is a self-contained page, and svg is its
+    sequence chart.
+
+    A breakpoint() in a node stops in the debugger, once for each time that the run passes it.
     """
     restart_for_trace(path)
     lines = report.JsonLines(json_to)

@@ -156,3 +156,11 @@ def test_replay_step_flag_warns_when_exporting_and_must_be_in_range(trace_file: 
     code, _, err = run_replay(trace_file, "--step", "10")
     assert code == 2
     assert "--step must be at most 9, got 10" in err
+
+
+def test_the_state_omits_unset_flags_unless_one_is_named() -> None:
+    system = load("client-then-broker")
+    session = Session(system, check(system).traces["delivered"], 1)
+    flags = [line for line in session.execute("s").splitlines() if line.startswith("fallen")]
+    assert flags == ["fallen b3–s1"]
+    assert session.execute("s fallen b1–b2").endswith("False")

@@ -47,7 +47,10 @@ def scenarios_group(
     json_to: str | None,
     **options: Any,
 ) -> None:
-    """List, show or validate scenarios, or enumerate all within bounds."""
+    """Show or validate scenarios, or enumerate all within bounds.
+
+    `roamcheck list scenarios` names the bundled ones.
+    """
     from .enumerate import list_all
 
     if options["enumerate"]:
@@ -62,11 +65,11 @@ def scenarios_group(
     warn_unused(context.params, f"before `{context.invoked_subcommand}`")
 
 
-@scenarios_group.command("list", epilog="Example: roamcheck scenarios list --json -")
+@scenarios_group.command("list", hidden=True)
 @common_options
 @click.pass_context
 def scenarios_list(context: click.Context, json_to: str | None) -> None:
-    """List the bundled scenarios."""
+    """List the bundled scenarios, as `roamcheck list scenarios` does."""
     context.invoke(list_command, what="scenarios", json_to=json_to)
 
 

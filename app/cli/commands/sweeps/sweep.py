@@ -63,17 +63,24 @@ STORED_AXES |= {name: name for name in ("readings", "in_flight", "bounce", "clie
 
 @click.command(
     cls=QuestionCommand,
-    everyday="--out --resume --master --conf --set --property --world --protocol --max-states"
-    " --seeds --seconds --strict --accept --json",
-    epilog="Example: roamcheck sweep protocol.py --set n=1..4 --out sweep.d",
+    everyday="--out --protocol --set --seeds --seconds --master --resume --strict --json",
 )
-@click.argument("models", nargs=-1, metavar="MODEL|FOLDER…")
+@click.argument("models", nargs=-1, metavar="[MODEL|FOLDER…] --out DIR")
 @debug_option
 def sweep(models: tuple[str, ...], **flags: Any) -> None:
-    """Check Python models, or scenarios, under every combination of options.
+    """Run many seeds or checks on Spark, and store them for `roamcheck report`.
 
+    \b
+    Examples:
+      roamcheck sweep mine.py --brokers 2-32 --out runs.d       find failures
+      roamcheck sweep --brokers 8 --loss 0,5%,20% --out loss.d  measure delivery
+      roamcheck sweep bundled --protocol all --out checks.d     check scenarios
+      roamcheck sweep model.py --set n=1..4 --out grid.d        vary a parameter
+
+    Exit code: 0 passed, 1 violated, 2 bad input, 3 undecided or only sampled.
+    \f
     `bundled` names all bundled scenarios. Beyond --max-states, each seed makes a random search.
-    Several Python models give a table. --out is required.
+    Several Python models give a table.
 
     \b
     Other kinds of job; a hunt or delivery takes lists, such as --brokers 4,8,16:
@@ -84,8 +91,8 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
       --loss                                what `probability` computes
       --loss, with only --brokers           the delivery rate, also of models
 
-    Exit code: 0 all hold, 1 violation, 2 bad input, 3 undecided, 130 interrupted. A hunt that finds
-    nothing gives 3, or 0 if it passes --strict.
+    A hunt that finds nothing exits with 3, or with 0 if it passes --strict. An interrupted sweep
+    exits with 130.
     """
     question = ask("sweep", models, flags)
     assert isinstance(question, Sweep)

@@ -125,6 +125,18 @@ class Ending(NamedTuple):
     violated: Sequence[str] = ()
     aside: Sequence[str] = ()
 
+    def matching_exit_code(self) -> Ending:
+        """Return the ending with UNDECIDED instead of PASSED, if the exit code is not 0.
+
+        The code may be set after the word, by Ctrl-C or an error. CI sees only the code, so a
+        reader of the log must not be told of a pass.
+        """
+        if self.word is not Word.PASSED or not self.exit_code:
+            return self
+        # Exit code 3 goes with UNDECIDED, so it gets no row that could give its reason.
+        reason = self.exit_reason if self.exit_code is ExitCode.UNDECIDED else ""
+        return self._replace(word=Word.UNDECIDED, cause=self.cause or reason)
+
     def showing(self, trace: Counterexample) -> Ending:
         """Return the ending with the places and the clues of its counterexample."""
         return self._replace(places=trace.places(), clues=trace.clues, has_counterexample=True)

@@ -84,7 +84,8 @@ def paint(text: str, style: str) -> str:
 
 def print_ending(ending: Ending) -> None:
     """Print an empty line and the final summary with the verdict. No output should follow."""
-    print("", *closing_lines(ending, is_verbose(), paint), sep="\n", flush=True)
+    lines = closing_lines(ending.matching_exit_code(), is_verbose(), paint)
+    print("", *lines, sep="\n", flush=True)
 
 
 def is_terminal() -> bool:
@@ -296,7 +297,13 @@ def property_table(
         print(line)  # the cells are escaped already, and the colours must stay
 
 
-def table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print a table that fits the terminal. Missing cells at the end of a row are left empty."""
+def table(columns: Sequence[str], rows: Iterable[Sequence[str]], wraps: bool = True) -> None:
+    """Print a table that fits the terminal, or has one line for each row if `wraps` is false.
+
+    Missing cells at the end of a row are left empty.
+    """
     padded = [[*row, *[""] * (len(columns) - len(row))] for row in rows]
-    property_table(columns, padded, ())
+    if wraps:
+        property_table(columns, padded, ())
+    else:
+        say("\n".join(format_table(columns, padded, sys.maxsize)))

@@ -11,6 +11,8 @@ from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.wording.display import display_heading
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
+from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
 from support.commands import roamcheck
 from support.endings import closing, flat
 from support.reports import report_json
@@ -80,7 +82,8 @@ def sweep(words):
         ("model.py:grid --set=n=2 --strict", "NOT PASSED", 3),
         ("model.py:grid --set=n=9 --loss=0.1", "FAILED", 1),
         ("model.py:grid model.py:rival --set=n=9", "FAILED", 1),
-        ("model.py:drawn --nodes=2-3 --seeds=2", "PASSED", 3),
+        ("model.py:drawn --nodes=2-3 --seeds=2", "UNDECIDED", 3),
+        ("model.py:drawn --nodes=2-3 --seeds=2 --strict", "NOT PASSED", 3),
         ("model.py:drawn --nodes=2-3 --seeds=2 --set=n=9", "FAILED", 1),
         ("model.py:drawn --nodes=2 --concurrent-moves=1 --set=n=9", "FAILED", 1),
         ("model.py:program --deviations=1", "FAILED", 1),
@@ -104,6 +107,43 @@ def test_each_step_leads_to_the_next(words, word, code):
     assert ("--open" in second.command) == (word == "FAILED" and "--loss" not in words)
     following = roamcheck(*(each for each in second.command[1:] if each != "--open"))
     assert following.returncode == reported.returncode, following.stderr
+
+
+@pytest.mark.parametrize(
+    ("options", "advice", "code"),
+    [
+        ("--accept=idle-network", "no run failed; --strict makes this a pass", 0),
+        ("", "--strict makes this a pass once the warnings are fixed or accepted", 3),
+    ],
+)
+def test_a_hunt_without_a_failure_says_what_strict_would_do(options, advice, code):
+    words = f"model.py:drawn --nodes=2 --seeds=2 {options}"
+    text = flat(sweep(words).stdout)
+    assert advice in text
+    assert ("once the warnings" in text) == (code != 0)
+    reported = roamcheck("report", "my results", "--strict", *options.split())
+    for done in reported, sweep(f"{words} --resume --strict"):
+        assert (closing(done.stdout).word == "PASSED", done.returncode) == (code == 0, code)
+
+
+def test_ctrl_c_after_the_last_job_is_no_pass(monkeypatch):
+    run = SweepPlan.run
+
+    def interrupt(*arguments):
+        run(*arguments)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(SweepPlan, "run", interrupt)
+    done = sweep("model.py:grid")
+    assert (closing(done.stdout).word, done.returncode) == ("UNDECIDED", 130)
+
+
+@pytest.mark.parametrize("code", ExitCode)
+def test_passed_is_printed_only_with_exit_code_0(code, capsys):
+    report.print_ending(Ending(Word.PASSED, "all hold", exit_code=code, exit_reason="it broke off"))
+    block = closing(capsys.readouterr().out)
+    assert block.word == ("UNDECIDED" if code else "PASSED")
+    assert ("it broke off" in block.text or f"exit code {code:d}" in block.text) == bool(code)
 
 
 def test_a_grid_states_every_assumption_and_warning():

@@ -11,16 +11,18 @@ from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 from functools import lru_cache
 from importlib.util import find_spec
-from inspect import isasyncgenfunction, iscoroutinefunction, signature
+from inspect import isasyncgenfunction, iscoroutinefunction, isfunction, signature
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
 
+from roamcheck.checker.core.loading.factories import SIZE_PARAMETER, other_networks
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
 from roamcheck.checker.core.system import json_digest
 from roamcheck.checker.papers.coverage.instrumentation import used_functions
 from roamcheck.checker.papers.coverage.substitution import Function, function_name
+from roamcheck.checker.support.text import shell_command
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.spec.own import OWN
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS, Protocol
@@ -35,6 +37,12 @@ if TYPE_CHECKING:
 
 ProtocolChoice: TypeAlias = "str | os.PathLike[str] | Variant"
 LABEL = re.compile(r"[\w.-]+")
+# The options of a small sweep that measures a model's delivery. It needs no Spark. Without
+# `--kinds`, a model that declares no move of the papers' protocols would be refused.
+COMPARING_OPTIONS = (
+    "--protocol mft-pubsub --protocol phoenix --brokers 4 --kinds client-move --loss 0,20%"
+    " --seeds 10 --master none --out loss.d"
+)
 _is_shipping = ContextVar("is_shipping", default=False)
 
 
@@ -352,12 +360,14 @@ def load_variant(target: str) -> Variant:
     project = Project.from_file(file)
     try:
         with model_errors(file):
-            members = vars(project.import_model())
+            module = project.import_model()
     except UsageError as error:
         raise UsageError(f"{file}: {error}") from None
     project.add_dynamic_sources()
+    members = vars(module)
     names = [name for name, value in members.items() if isinstance(value, Variant)]
     if not names:
+        refuse_pubsub_model(file, match[2], module)
         raise ModelError(
             f"{file} has no variant: add `protocol = roamcheck.variant(...)`, or start from"
             " `roamcheck init --variant alg6 FILE.py`"
@@ -375,6 +385,22 @@ def load_variant(target: str) -> Variant:
         sources=json_digest(sorted(project.sources.values())),
         project=project,
     )
+
+
+def refuse_pubsub_model(file: str, chosen: str | None, module: ModuleType) -> None:
+    """Raise ModelError with the `sweep` to run instead, if the file has a `pubsub` model.
+
+    Such a model shares no code with a bundled protocol, so it cannot become a variant.
+    """
+    # Only `pubsub.model` sets this attribute. Imported models come first, so prefer the last.
+    names = [k for k, v in vars(module).items() if isfunction(v) and hasattr(v, SIZE_PARAMETER)]
+    if names:
+        name = chosen if chosen in names else names[-1]
+        target = f"{file}:{name}" if other_networks(module, name) else file
+        raise ModelError(
+            f"{file} is a pubsub model, not a variant; to compare it with the papers' protocols,"
+            f" run: {shell_command('roamcheck', 'sweep', target)} {COMPARING_OPTIONS}"
+        )
 
 
 def resolve(protocol: ProtocolChoice) -> str | Variant:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import pickle
+import shlex
 import time
 from functools import partial
 from pathlib import Path
@@ -23,6 +24,7 @@ from roamcheck.spec.rules import Reaction
 from support.commands import roamcheck as run
 from support.shipped import SHARED_GLOBAL, unpickled_elsewhere
 
+EXAMPLES = Path(__file__).parents[3] / "examples"
 FAR = "broker-migration-far"
 MINE = """\
 from roamcheck import variant
@@ -324,3 +326,30 @@ def test_a_variant_whose_code_names_it_is_hashed_and_shipped(tmp_path):
     )
     shipped = unpickled_elsewhere(pickle.dumps(load_variant(str(file))))
     assert shipped.digest() == load_variant(str(file)).digest()
+
+
+def test_a_pubsub_model_is_not_told_to_become_a_variant():
+    with pytest.raises(ModelError, match=r"is a pubsub model, not a variant; .* roamcheck sweep "):
+        load_variant(str(EXAMPLES / "classes/pubsub.py"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "file", "name"),
+    [
+        ("compare --out=out.d", "classes/pubsub.py", ""),
+        ("evaluate C2 --out=out.d --protocols", "rivals/mqtt.py", ":qos1"),  # one of two models
+        ("simulate C2 --protocol", "rivals/siena_ok.py", ""),  # its clients do not move
+    ],
+)
+def test_a_pubsub_model_is_sent_to_a_sweep_that_works(command, file, name, tmp_path, monkeypatch):
+    target = f"{EXAMPLES / file}{name}"
+    monkeypatch.chdir(tmp_path)
+    refused = run(*command.split(), target)
+    assert refused.returncode == 2
+    advised = shlex.split(refused.stderr.partition("run: roamcheck ")[2])
+    assert advised[:2] == ["sweep", target]
+    advised[advised.index("--seeds") + 1] = "1"  # to save time
+    done = run(*advised)
+    assert done.returncode == 0, done.stderr
+    assert "MEASURED" in done.stdout

@@ -37,12 +37,6 @@ if TYPE_CHECKING:
 
 ProtocolChoice: TypeAlias = "str | os.PathLike[str] | Variant"
 LABEL = re.compile(r"[\w.-]+")
-# The options of a small sweep that measures a model's delivery. It needs no Spark. Without
-# `--kinds`, a model that declares no move of the papers' protocols would be refused.
-COMPARING_OPTIONS = (
-    "--protocol mft-pubsub --protocol phoenix --brokers 4 --kinds client-move --loss 0,20%"
-    " --seeds 10 --master none --out loss.d"
-)
 _is_shipping = ContextVar("is_shipping", default=False)
 
 
@@ -364,8 +358,7 @@ def load_variant(target: str) -> Variant:
     except UsageError as error:
         raise UsageError(f"{file}: {error}") from None
     project.add_dynamic_sources()
-    members = vars(module)
-    names = [name for name, value in members.items() if isinstance(value, Variant)]
+    names = [name for name, value in vars(module).items() if isinstance(value, Variant)]
     if not names:
         refuse_pubsub_model(file, match[2], module)
         raise ModelError(
@@ -375,7 +368,7 @@ def load_variant(target: str) -> Variant:
     chosen = match[2] or (names[0] if len(names) == 1 else "protocol")
     if chosen not in names:
         raise ModelError(f"{file} has the variants {', '.join(names)}: name one, {file}:NAME")
-    found: Variant = members[chosen]
+    found: Variant = vars(module)[chosen]
     stem = re.sub(r"[^\w.-]", "_", Path(file).stem)
     is_only = len(names) == 1 or chosen == "protocol"
     return with_fields(
@@ -397,9 +390,12 @@ def refuse_pubsub_model(file: str, chosen: str | None, module: ModuleType) -> No
     if names:
         name = chosen if chosen in names else names[-1]
         target = f"{file}:{name}" if other_networks(module, name) else file
+        # Without `--kinds`, the sweep refuses a model that declares no move of these protocols.
         raise ModelError(
             f"{file} is a pubsub model, not a variant; to compare it with the papers' protocols,"
-            f" run: {shell_command('roamcheck', 'sweep', target)} {COMPARING_OPTIONS}"
+            f" run: {shell_command('roamcheck', 'sweep', target)} --protocol mft-pubsub --protocol"
+            " phoenix --brokers 4 --kinds client-move --loss 0,20% --seeds 10 --master none"
+            " --out loss.d"
         )
 
 

@@ -68,6 +68,8 @@ def run_baseline(
                 copy.write_text(with_old_names(source.read_text("utf-8")), "utf-8")
             model = str(folder / model)
         env = BASELINE_ENV | ({"XDG_CACHE_HOME": str(folder / "cache")} if is_first else {})
+        # Earlier releases know the number of runs only as --examples.
+        options = ["--examples" if each == "--seeds" else each for each in options]
         arguments = [program, command, model, *map(with_old_names, options)]
         return run_timed(arguments, env=env, exit_code=exit_code)
 

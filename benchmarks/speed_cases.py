@@ -72,15 +72,15 @@ CASES: dict[str, Case | Sampling] = {
     ),
     "class-raft": class_nodes(CLASS_RAFT, 42_287),
     **{
-        f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --examples 500")
+        f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --seeds 500")
         for strategy in ("hypothesis", "random", "swarm")
     },
     "hunt": Sampling(
-        "--protocol=mft-pubsub-r", "--brokers 32 --subscribers 32 --moves 30 --examples 300"
+        "--protocol=mft-pubsub-r", "--brokers 32 --subscribers 32 --moves 30 --seeds 300"
     ),
     "hunt-network": Sampling(
         "examples/classes/routing.py",
-        "--nodes 32 --set thrifty=False --set at_most=40 --examples 5",
+        "--nodes 32 --set thrifty=False --set at_most=40 --seeds 5",
     ),
     "program-locks": Case("tests/programs/models/lock_service.py", "overlaps=1", 2_467),
     "program-upload": Case("benchmarks/models/upload.py", "", 1_853),

@@ -423,7 +423,7 @@ class ScenarioReview(Review):
         # trivial scenario, so the warning would fail every test.
         if self.usage is not None and not self.system.config.scenario.is_drawn:
             if exploration is None:
-                yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --examples")
+                yield from self.usage.warnings(f"{OTHER_SCENARIO}, or raise --seeds")
             elif exploration.complete:
                 yield from self.usage.warnings(f"{OTHER_SCENARIO}, or hunt")
         # Only a complete search shows that a move never fires.

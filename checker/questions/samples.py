@@ -69,6 +69,8 @@ class Runs(LocalQuestion):
         "Number of runs.",
         shown=f"{DEFAULT_RUNS:,}, or as many as fit in `seconds`",
         most=10_000_000,
+        flag="--seeds",
+        old_flags=("--examples",),
         for_suite=True,
     )
     steps: int | None = option(None, "N", "The most steps of one run.", most=MAX_RUN_LENGTH)

@@ -140,7 +140,7 @@ def test_a_failed_assertion_never_ends_as_a_pass():
 @pytest.mark.parametrize(
     ("advice", "shown"),
     [
-        ("raise --steps or --examples", "raise steps= or examples="),
+        ("raise --steps or --seeds", "raise steps= or examples="),
         ("try --nodes 2-4, or --deviations 1.", 'try nodes="2-4", or deviations=1.'),
         ("Raise --max-states (max_states in Python)", "Raise max_states="),
         ("with `--reading hop-test=listed`", 'with `reading={"hop-test": "listed"}`'),

@@ -116,13 +116,13 @@ ADVICE = [
     ("check m.py:peers --nodes 2 --set most=0", 1, "replay", 0),
     ("check m.py:datagram --deviations 0 --workers 1", 0, "--deviations 1", 0),
     ("check client-migration --protocol same.py --world both", 0, "--world real", 0),
-    (f"search m.py:retries {SAMPLE}", 3, "--examples 20", 3),
+    (f"search m.py:retries {SAMPLE}", 3, "--seeds 20", 3),
     (f"search m.py:script {SAMPLE} --steps 5", 3, "--steps 50", 1),
     (f"search m.py:script {SAMPLE}", 1, "replay", 0),
     (f"hunt m.py:peers {HUNT} --nodes 2-3", 0, "check m.py:peers --nodes 3", 0),
-    (f"hunt m.py:peers {HUNT} --nodes 2", 0, "--examples 20", 0),
+    (f"hunt m.py:peers {HUNT} --nodes 2", 0, "--seeds 20", 0),
     (f"hunt m.py:peers {HUNT} --nodes 2 --set most=0", 1, "replay", 0),
-    (f"hunt m.py:larger_peers {HUNT} --nodes 3-4", 0, "--examples 20", 0),
+    (f"hunt m.py:larger_peers {HUNT} --nodes 3-4", 0, "--seeds 20", 0),
     ("hunt m.py:peers --nodes 2 --set most=0 --loss 1%", 2, "hunt", 1),
     ("hunt m.py:retries --loss 1%", 2, "hunt", 0),
     ("probability m.py:retries --loss 50%", 1, "--losses 5", 1),
@@ -154,7 +154,7 @@ def test_the_advice_does_what_it_promises(line, code, part, next_code):
     else:
         _, *words = closing(done.stdout).command
     assert part in " ".join(words), done
-    if words[0] == "hunt" and "--examples" not in words:  # its default takes many seconds
+    if words[0] == "hunt" and "--seeds" not in words:  # its default takes many seconds
         words += shlex.split(HUNT)
     followed = roamcheck(*words)
     assert followed.returncode == next_code, followed

@@ -35,10 +35,10 @@ VALUES = examples(f"""
     --traces elsewhere --tell none --open --enumerate --brokers 3 --components 2 --subscribers 2
     --publishers 2 --filters 2 --events 2 --moves 2 --overlay heartbeat --kinds publisher-move
     --leaders one --unordered --where 'two migrations concurrent' --at-most 1 --yes --seed 5
-    --reach 'a PUB is in flight on the link that falls' --speed 9 --speeds 9 --runs 2 --seeds 2
+    --reach 'a PUB is in flight on the link that falls' --speed 9 --speeds 9 --seeds 2
     --latency 3-9s --finds-out 70-80s --loss 0.9 --log log --logs logs --out other --figures figures
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
-    --port 1 --no-browser --times 2 --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
+    --port 1 --no-browser --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
     --accept vacuous --overlapping-filters
     --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
@@ -94,7 +94,7 @@ NODES = f"{CHECKER}.papers.system.ScenarioDeployment.node_configs"
 SERVER = "roamcheck.app.pages.server.serve"
 FORMS = [
     *forms_for_both_inputs(
-        "simulate MODEL --runs 10 --moves 0.02 --verbose",
+        "simulate MODEL --seeds 10 --moves 0.02 --verbose",
         refused="speed periods",
         values="--seconds 0.01",
         needs={"--losses 1": "loss"},
@@ -108,7 +108,7 @@ FORMS = [
         scenario={"needs": {"--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats"}},
     ),
     Form(
-        f"simulate C2 --runs 1 {SHORT}",
+        f"simulate C2 --seeds 1 {SHORT}",
         refused=f"{ASSUMPTIONS} world losses property latency finds-out moves seconds traces",
         reaches={f"{COMMAND}.papers.radio_simulation.Experiment": "readings reading mutant"},
         values="--set period=2",
@@ -159,7 +159,7 @@ FORMS = [
     ),
     # Runs over sockets are not reproducible, so their settings are compared.
     *forms_for_both_inputs(
-        "run MODEL --times 1 --tasks",
+        "run MODEL --seeds 1 --tasks",
         refused="peers stubs secret-file",
         reaches={
             f"{COMMAND}.run.execute_runs": "set times seed spread fault for logs tasks",
@@ -384,15 +384,15 @@ def test_conflicting_cli_options_are_refused(stored, line, option):
         (f"check MODEL --mutant {MUTANT}", "--traces out"),
         (f"check {ENUMERATE} --overlay heartbeat --protocol none", "--events 2"),
         (f"search MODEL --guide z3 --reach {VALUES['reach']} --json -", "--tell all"),
-        ("simulate MODEL --runs 1", "--loss 0.5"),
-        (f"simulate C2 --runs 1 {SHORT} --set speed=4", "--speed 9"),
+        ("simulate MODEL --seeds 1", "--loss 0.5"),
+        (f"simulate C2 --seeds 1 {SHORT} --set speed=4", "--speed 9"),
         (
             f"evaluate C2 --speeds 2 --seeds 1 --protocols aodv --master none --out out {SHORT}",
             "--reading custody=on",
         ),
         ("sweep MODEL --master none --out out --seeds 0", "--examples 5"),
         ("sweep MODEL --master none --out out", "--conf a=b"),
-        ("run MODEL --tasks --times 1", "--spread 2-4ms"),
+        ("run MODEL --tasks --seeds 1", "--spread 2-4ms"),
         ("replay TRACE --to itf", "--step 1"),
         ("replay TRACE --step 0", "--json out.json"),
         ("prove --filters MODEL", "--json out.json"),

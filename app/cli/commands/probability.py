@@ -65,7 +65,7 @@ class ProbabilityCommand(click.Command):
     "--loss",
     multiple=True,
     metavar="[KEY=]P,…",
-    help="The probability of losing each message, as 0.2 or 20% (default: 1%). Several rates give a"
+    help="The rate at which messages are lost, as 0.2 or 20% (default: 1%). Several rates give a"
     " table. With a KEY, such as phone or 'ap->phone', only that node's or channel's messages"
     " (repeatable).",
 )

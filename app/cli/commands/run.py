@@ -23,6 +23,7 @@ from roamcheck.app.cli.options.common import (
     set_option,
     warn_of_params,
 )
+from roamcheck.app.cli.options.flags import Renamed
 from roamcheck.app.cli.options.sampling import SEED, Seconds
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker import recordings
@@ -56,7 +57,7 @@ MAX_CHECKED_STATES = 100_000  # the state limit of `check_for_comparison`
 Runs = list[tuple[RunRecord, ValidationResult]]
 
 
-@click.command(epilog="Example: roamcheck run broker-migration-publish --times 20 --logs runs.d")
+@click.command(epilog="Example: roamcheck run broker-migration-publish --seeds 20 --logs runs.d")
 @click.argument("name", metavar="MODEL")
 @click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
 @click.option("--readings", metavar="SET", help="A named set: printed, or amended (our protocol).")
@@ -65,8 +66,8 @@ Runs = list[tuple[RunRecord, ValidationResult]]
 @set_option
 @STUBS
 @click.option(
-    "--times", type=click.IntRange(1, 1_000_000), default=10, show_default=True, metavar="N",
-    help="The number of runs.",
+    "--seeds", "--times", "times", cls=Renamed, type=click.IntRange(1, 1_000_000), default=10,
+    show_default=True, metavar="N", help="The number of runs.",
 )  # fmt: skip
 @SEED
 @click.option(

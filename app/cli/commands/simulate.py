@@ -17,7 +17,7 @@ from roamcheck.app.cli.options.common import (
     reject_options,
     warn_unused,
 )
-from roamcheck.app.cli.options.flags import flags_of, verbose_option
+from roamcheck.app.cli.options.flags import Renamed, flags_of, verbose_option
 from roamcheck.app.cli.options.sampling import SEED, Seconds, format_span
 from roamcheck.app.cli.reporter import DEFAULT_FOLDER
 from roamcheck.app.cli.terminal import report
@@ -59,7 +59,7 @@ RADIO_OPTIONS = {
 }
 
 
-@click.command(epilog="Example: roamcheck simulate child-above-parent --runs 1000 --moves 10")
+@click.command(epilog="Example: roamcheck simulate child-above-parent --seeds 1000 --moves 10")
 @click.argument("name", metavar="MODEL|C2|C4|C8|C16|C32")
 @flags_of(OfModel, "world", "losses", *CONFIG)
 @click.option(
@@ -81,8 +81,10 @@ RADIO_OPTIONS = {
     help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
 )
 @click.option(
-    "--runs",
     "--seeds",
+    "--runs",
+    "runs",
+    cls=Renamed,
     type=click.IntRange(1, 10_000_000),
     metavar="N",
     help=f"The number of runs (default: 200; {DEFAULT_RADIO_RUNS} for C2 to C32).",
@@ -117,8 +119,8 @@ RADIO_OPTIONS = {
     metavar="P",
     default="0",
     show_default=True,
-    help="The probability of losing a message, as 0.2 or 20%, if the model allows losses. For C2"
-    " to C32, that of losing a frame, which the link layer may retry.",
+    help="The rate of message loss, as 0.2 or 20%, until the number --losses is reached. For C2"
+    " to C32, the rate of frame loss; the link layer may retry.",
 )
 @click.option(
     "--seconds",

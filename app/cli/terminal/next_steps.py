@@ -6,6 +6,7 @@ They appear in the closing block (`Ending`), the summary with PASSED or FAILED t
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -34,14 +35,18 @@ def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Comman
 def again(*options: str, purpose: str) -> Command:
     """Return the current command line with `options` added.
 
-    An option that has a value replaces an earlier use of the same flag.
+    An option that has a value replaces an earlier use of the same flag. An earlier spelling of
+    `--seeds` becomes `--seeds`.
     """
     words = sys.argv[1:]
+    for param in click.get_current_context().command.params:
+        if param.opts[0] == "--seeds":
+            words = [re.sub(rf"^({'|'.join(param.opts)})(?==|$)", "--seeds", w) for w in words]
     for flag in options[:-1:2]:
         if flag == "--accept":  # repeatable, so keep its earlier values
             continue
         words = [word for word in words if not word.startswith(f"{flag}=")]
-        if flag in words:
+        while flag in words:
             start = words.index(flag)
             del words[start : start + 2]
     # Add --resume: this command has filled the checkpoint folder, so a new search would refuse it.

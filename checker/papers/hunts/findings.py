@@ -135,11 +135,11 @@ class SeedFinding(Finding):
 
 
 def never_judged_warning(name: str) -> CodedWarning:
-    text = f"no run became quiescent, so none has judged {name}; raise --steps or --examples"
+    text = f"no run became quiescent, so none has judged {name}; raise --steps or --seeds"
     if name in NEED_OWED_EVENT:
         text = (
             f"no run was quiescent with an event owed to an attached subscriber, so none has judged"
-            f" {name}; raise --examples, --moves or --steps"
+            f" {name}; raise --seeds, --moves or --steps"
         )
     return CodedWarning(Code.NEVER_JUDGED, text, name)
 

@@ -149,7 +149,7 @@ class VariantReach:
                 continue  # an unedited copy, as `init --variant` generates
             text = (
                 f"{what} never ran, so it is untested; choose --kinds, --brokers and readings that"
-                " call it, raise --examples, or remove it"
+                " call it, raise --seeds, or remove it"
             )
             yield CodedWarning(Code.UNUSED_FUNCTION, text, subject)
 

@@ -470,7 +470,7 @@ def search_command(row: Row, params: Mapping[str, str], asked: Row) -> str:
         *(("--property", name) for name in asked["--property"]),
         *([("--world", row["world"])] if asked["--world"] else []),
         ("--strategy", asked["--strategy"]),
-        ("--examples", examples),
+        ("--seeds", examples),
         ("--steps", asked["--steps"]),
         ("--seed", row["seed"]),
     ]

@@ -64,7 +64,10 @@ def result_sentence(rows: Sequence[JobRow]) -> str:
     if doubtful := sum(map(fails_only_strict, rows)):
         phrases["holds"] += f", but {doubtful:,} of those {NOT_STRICT}"
     parts = [phrase.format(f"{counts[key]:,}") for key, phrase in phrases.items() if counts[key]]
-    return f"Of {plural(len(rows), 'configuration')}, {'; '.join(parts) or 'none has a result'}."
+    outcomes = "; ".join(parts) or "none has a result"
+    return (
+        f"This sweep computes probabilities. Of {plural(len(rows), 'configuration')}, {outcomes}."
+    )
 
 
 def varied_settings(rows: Sequence[JobRow]) -> list[str]:

@@ -84,7 +84,7 @@ def test_the_last_screen_has_the_verdict_and_a_command_that_runs(
     assert block.command[:2] == ["roamcheck", next_verb]
     words = [each for each in block.command[1:] if each != "--open"]
     if next_verb == "hunt":
-        words += ["--examples", "2", "--workers", "1"]
+        words += ["--seeds", "2", "--workers", "1"]
     followed = roamcheck(*words)
     assert followed.returncode == next_code, followed
     verbose = run(f"{line} -v").stdout

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from roamcheck.app.cli.options.common import common_options, parse_assignments, refuse, warn_unused
+from roamcheck.app.cli.options.flags import Renamed
 from roamcheck.app.cli.options.sampling import SEED
 from roamcheck.app.cli.options.sweeps import (
     NO_SPARK,
@@ -74,6 +75,7 @@ Cell = tuple[str, str, str]  # configuration, speed, protocol
 @click.option(
     "--seeds",
     "--runs",
+    cls=Renamed,
     type=click.IntRange(min=1),
     default=10,
     show_default=True,

@@ -99,7 +99,7 @@ def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None
         if warning:
             ending = ending.adding(*Gate().warning_facts([warning]))
         if result.exit_code is ExitCode.UNDECIDED:
-            more = again("--examples", str(10 * question.examples), purpose="to try more orderings")
+            more = again("--seeds", str(10 * question.examples), purpose="to try more orderings")
             ending = ending.adding(commands=[more])
         elif result.trace is None:
             steps = Command.of("scenarios", "show", name, purpose="to see which moves it has")

@@ -133,6 +133,7 @@ class Code(StrEnum):
     MAY_RAISE = "may-raise", Effect.FAILS_SUBJECT
 
     # Work that was not done
+    REPEATED_OPTION = "repeated-option", Effect.FAILS_GOALS
     UNFINISHED_SEARCH = "unfinished-search", Effect.BLOCKS
     FAILED_AUDIT = "failed-audit", Effect.BLOCKS
     OLD_RESULT = "old-result", Effect.BLOCKS

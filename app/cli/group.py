@@ -23,20 +23,23 @@ from roamcheck.checker.support.interrupts import install_signal_handlers
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import RoamcheckError
 
+from .options.help_all import HELP_ALL, help_all_option
 from .terminal.streams import CheckedStream, OutputError, print_message
 
 SIGPIPE_EXIT_CODE = 128 + 13  # what a shell reports for a process killed by SIGPIPE
 SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary)
-    "Check your protocol, a published one, or a variant": {
-        "init": ("init", "init", "Write a commented starter model, or an example."),
-        "check": ("check", "check", "Explore every state and give a verdict for each property."),
-        "hunt": ("hunt", "hunt", "Run it on many random networks, and shrink each failure."),
+    "Commands": {  # `--help` describes these, and only names the others
+        "check": ("check", "check", "Try every execution of a small network."),
+        "hunt": ("hunt", "hunt", "Try random executions of large networks."),
+        "replay": ("replay", "replay_command", "Run a saved failure again, step by step."),
+        "sweep": ("sweeps.sweep", "sweep", "Run many seeds or checks on Spark, into Parquet."),
+        "report": ("sweeps.report", "sweep_report", "Turn a sweep into tables and figures."),
+        "compare": ("compare", "compare", "Say what your variant fixes, breaks and costs."),
+        "init": ("init", "init", "Write a starter: a protocol, a variant or an example."),
+        "list": ("papers.lists", "list_command", "List the bundled protocols, scenarios and more."),
+    },
+    "Other ways to examine a protocol": {
         "prove": ("papers.prove", "prove", "Prove invariants by induction, such as loop freedom."),
-        "replay": (
-            "replay",
-            "replay_command",
-            "Re-execute a saved trace and show what each step changes.",
-        ),
         "explore": ("explore", "explore", "Step through a model in the browser."),
         "search": ("search", "search", "Sample executions of a model that is too large to check."),
         "simulate": (
@@ -49,28 +52,12 @@ SECTIONS = {  # heading in --help -> command name -> (module, attribute, summary
             "probability",
             "Compute how likely each violation is under random loss.",
         ),
-        "compare": ("compare", "compare", "Say whether a variant is better than its base."),
-        "sweep": (
-            "sweeps.sweep",
-            "sweep",
-            "Check many parameters, scenarios, protocols or readings.",
-        ),
-        "report": (
-            "sweeps.report",
-            "sweep_report",
-            "Summarize a sweep, and compare its protocols.",
-        ),
     },
     "Study the bundled publish/subscribe protocols": {
-        "list": (
-            "papers.lists",
-            "list_command",
-            "List protocols, properties, readings, scenarios and more.",
-        ),
         "scenarios": (
             "papers.scenarios",
             "scenarios_group",
-            "List, show, validate or enumerate scenarios.",
+            "Show, validate or enumerate scenarios.",
         ),
         "evaluate": (
             "papers.evaluate",
@@ -199,6 +186,14 @@ class LazyGroup(click.Group):
                 raise click.UsageError(f"empty argument ({where}): check for an unset variable")
         return super().parse_args(context, args)
 
+    def resolve_command(
+        self, context: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        name, command, words = super().resolve_command(context, args)
+        from .arguments import prepared  # `--help` need not load the checker
+
+        return name, command, words if command is None else prepared(command, words)
+
     def list_commands(self, context: click.Context) -> list[str]:
         return [*COMMANDS]
 
@@ -212,45 +207,49 @@ class LazyGroup(click.Group):
         exempt_imports()
         return command
 
-    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """List the commands without importing them."""
-        width = max(map(len, COMMANDS))
-        for heading, section in SECTIONS.items():
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands without importing them. Only `--help-all` lists the options too."""
+        is_whole = HELP_ALL in context.meta
+        if is_whole:
+            click.Command.format_options(self, context, formatter)
+        for heading in SECTIONS if is_whole else ["Commands"]:
             with formatter.section(heading):
-                # An entry is (module, attribute, summary). Padding aligns all the sections.
-                formatter.write_dl(
-                    [(name.ljust(width), entry[2]) for name, entry in section.items()]
-                )
+                # An entry is (module, attribute, summary).
+                formatter.write_dl([(name, entry[2]) for name, entry in SECTIONS[heading].items()])
+        if not is_whole:
+            others = ", ".join(sorted(COMMANDS.keys() - SECTIONS["Commands"].keys()))
+            formatter.write_paragraph()
+            formatter.write_text(f"Also: {others}. `roamcheck --help-all` describes them.")
 
 
-@click.group(
-    cls=LazyGroup,
-    context_settings={"help_option_names": ["-h", "--help"]},
-    epilog=(
-        "\b\nExamples:\n"
-        "  roamcheck check client-then-broker             MFT-PubSub loses an event\n"
-        "  roamcheck init; roamcheck check protocol.py    a protocol of your own"
-    ),
-)
+@click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
+@help_all_option
 @click.version_option(__version__, prog_name="roamcheck")
 def commands() -> None:
-    """A model checker for distributed protocols whose nodes and links move and fail.
+    """A model checker for protocols whose nodes move and whose links fail.
 
+    \b
+    Examples:
+      pytest tests/properties                   in a clone: the property suite
+      roamcheck check client-then-broker        MFT-PubSub loses an event
+      roamcheck replay roamcheck-traces/client-then-broker.*.delivered.jsonl
+      roamcheck sweep --brokers 2-32 --out runs.d     10,000 seeds on Spark
+
+    A MODEL is a bundled scenario, a FILE.toml, or your FILE.py: a protocol, or a variant of a
+    published one. It can also run asyncio services unmodified; try `roamcheck init --example
+    payment`.
+
+    \b
+    Exit code: 0 passed, 1 violated, 2 bad input, 3 undecided, 4 does not replay.
+    \f
     \b
     Ways to check a protocol, and when to use each:
       check MODEL                 a few nodes: try every execution, for a proof
       check MODEL --nodes 3       any topology: try every graph of that size
       check MODEL --deviations 1  asyncio programs: try each single delay or fault
       hunt MODEL                  sample long runs, on 2-32 nodes or a fixed network
-      search MODEL                one network with too many states: sample runs
       sweep MODEL                 many parameters or seeds, on a cluster
 
-    A MODEL is your own protocol in Python (FILE.py, FILE.py:NAME or package.module:NAME), or a
-    scenario for one of the published protocols (FILE.toml, or the name of a bundled one).
-
-    A variant is a published protocol with some of its functions replaced by yours. Give check or
-    hunt --protocol FILE.py --brokers 2-3 instead of a MODEL.
-
-    A model can also run your asyncio services and clients, unmodified. For an example, run
-    `roamcheck init --example payment`.
+    FILE.py:NAME or package.module:NAME selects one model of a module. A variant is a published
+    protocol with some of its functions replaced by yours.
     """

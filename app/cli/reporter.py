@@ -145,6 +145,9 @@ class Reporter:
         try:
             self.lines.close()
             afterwards()
+        except RoamcheckError:
+            self.codes.append(ExitCode.USAGE)  # so that the closing block does not say PASSED
+            raise
         finally:
             code = worst(self.codes)
             if self.endings and len(targets) > 1:

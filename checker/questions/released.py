@@ -59,8 +59,10 @@ LIBRARY_DEFAULTS = {"compare": 0, "workers": 1}
 # check() refuses `losses` for a Python model, whose function often has a parameter of that name.
 ONLY_BY_LOAD = Conflict(["losses"], "of a Python model needs check(load(target, losses=...))")
 # `search` can still run hunts, but it lacks the newer options of `hunt`, and its help omits hunts.
+# It also omits `--cost`, which `compare` covers.
 NOT_IN_SEARCH = ("strict", "accept", "workers", "graph")
-UNTAUGHT_BY_SEARCH = ("Hunt", "GraphHunt", "Generation")
+ONLY_IN_SEARCH = ("database", "targets", "compare")
+UNTAUGHT_BY_SEARCH = ("Hunt", "GraphHunt", "Generation", "Costs")
 
 
 def leniencies(door: str, case: str) -> list[Leniency]:

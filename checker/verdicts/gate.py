@@ -47,6 +47,7 @@ REMEDIES = {
     Code.BEYOND_BOUND: "fix that failure",
     Code.EXCLUDED_RUN: "fix the exception, or widen the bounds",
     Code.UNUSED_ENTRY: "correct or remove the entry",
+    Code.REPEATED_OPTION: "give the option once",
     Code.MAY_RAISE: "test for that case in the handler, and return",
 }
 # These warnings say that code does not run as its author meant, which can cause a violation. Most
@@ -66,6 +67,9 @@ MODEL_MISTAKES = {
 }
 # These warnings can explain only the failure of the property that they name.
 PROPERTY_MISTAKES = {Code.BLIND_PROPERTY, Code.PROPERTY_STATE}
+# The warnings about the running command's options. They concern all its results, so `Gate.of` puts
+# them into each gate.
+COMMAND_WARNINGS: list[CodedWarning] = []
 MAX_WARNING_ROWS = 3
 WARNING_WIDTH = 67  # the room beside a row's label, on a screen of 80 columns
 
@@ -77,19 +81,27 @@ class Gate:
     Attributes:
         accept: Each `CODE` or `CODE:SUBJECT` that strict mode lets pass.
         is_hunt: Whether the run is a hunt (many random runs), where a few more warnings fail.
+        warnings: Those about the command's options. They count beside each result's own.
     """
 
     is_strict: bool = False
     accept: tuple[str, ...] = ()
     is_hunt: bool = False
+    warnings: tuple[CodedWarning, ...] = ()
 
     @classmethod
     def of(cls, strict: bool, accept: str | Iterable[str] | None, *, is_hunt: bool = False) -> Gate:
         """Return the gate for the user's options. Raises UsageError."""
-        return cls(strict, accepted_labels(accept), is_hunt)
+        return cls(strict, accepted_labels(accept), is_hunt, tuple(COMMAND_WARNINGS))
 
     def strictly(self) -> Gate:
         return replace(self, is_strict=True)
+
+    def with_own(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
+        return [*(each for each in warnings if each not in self.warnings), *self.warnings]
+
+    def accepting_all(self, warnings: Iterable[CodedWarning]) -> Gate:
+        return replace(self, accept=tuple(each.label for each in self.with_own(warnings)))
 
     def is_serious(self, warning: CodedWarning) -> bool:
         """Return whether this warning fails strict mode, unless it is accepted."""
@@ -102,7 +114,7 @@ class Gate:
 
     def objections(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
         """Return the warnings that fail strict mode, whether or not that mode is on."""
-        return [each for each in warnings if self.is_serious(each) and not self.accepts(each)]
+        return [w for w in self.with_own(warnings) if self.is_serious(w) and not self.accepts(w)]
 
     def objections_to(
         self, name: str, warnings: Iterable[CodedWarning], *, is_goal: bool = False
@@ -127,10 +139,13 @@ class Gate:
 
     def accepted(self, warnings: Iterable[CodedWarning]) -> list[str]:
         """Return the labels of the warnings that were accepted."""
-        return [*dict.fromkeys(each.label for each in warnings if self.accepts(each))]
+        return [
+            *dict.fromkeys(each.label for each in self.with_own(warnings) if self.accepts(each))
+        ]
 
     def unused(self, warnings: Sequence[CodedWarning]) -> list[str]:
         """Return the entries of `accept` that match none of the warnings."""
+        warnings = self.with_own(warnings)
         return [label for label in self.accept if not any(covers(label, n) for n in warnings)]
 
     def to_json(self, warnings: Sequence[CodedWarning]) -> dict[str, Any]:
@@ -170,7 +185,7 @@ class Gate:
         The first warning that may explain the failure of the property `failed` is shown with its
         text.
         """
-        unaccepted = [each for each in warnings if not self.accepts(each)]
+        unaccepted = [each for each in self.with_own(warnings) if not self.accepts(each)]
         suspects = [each for each in unaccepted if failed and may_explain(each, failed)]
         facts: list[str] = []
         if suspects:

@@ -89,5 +89,5 @@ def test_a_name_keeps_its_brackets(a, b):
 
 
 def test_help_shows_how_to_check_every_graph():
-    assert "check MODEL --nodes" in roamcheck("--help").stdout
-    assert "--concurrent-moves" in roamcheck("check", "--help").stdout
+    assert "check MODEL --nodes" in roamcheck("--help-all").stdout
+    assert "--concurrent-moves" in roamcheck("check", "--help-all").stdout

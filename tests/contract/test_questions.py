@@ -243,7 +243,9 @@ def test_help_fits_a_screen_and_help_all_has_the_rest(verb, monkeypatch):
     assert max(map(len, lines)) <= 80
     listed = command(verb, "--help-all").stdout
     flags = {about.spelled(name) for name, about in Entry(verb, COMMAND).options().items()}
-    hidden = {"--nodes", "--regressions", "--generate", "--budget"} if verb == "search" else set()
+    untaught = "--nodes --regressions --generate --budget --database --no-targets --compare"
+    untaught += " --cost --brokers --subscribers --moves --kinds"
+    hidden = set(untaught.split() if verb == "search" else ())
     assert {flag for flag in flags if not re.search(rf"\n  {flag}\s", listed)} == hidden
     keywords = inspect.signature(getattr(api, verb)).parameters
     assert Entry(verb, PYTHON).options().keys() <= keywords.keys()

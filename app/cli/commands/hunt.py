@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from roamcheck.app.cli.options.common import debug_option, load_options
+from roamcheck.app.cli.options.common import debug_option, load_options, warn_unused
 from roamcheck.app.cli.options.flags import QuestionCommand, ask
 from roamcheck.app.cli.reporter import Reporter
 from roamcheck.app.cli.terminal import report
@@ -33,31 +33,40 @@ ADVISED_LOSSES = 3  # enough to defeat two retries
 
 @click.command(
     cls=QuestionCommand,
-    everyday="--nodes --graph --set --protocol --brokers --regressions --property --examples"
-    " --seconds --seed --first --workers --strict --accept --json",
-    epilog="Example: roamcheck hunt routing.py --seconds 60",
+    everyday="--protocol --brokers --nodes --regressions --set --property --seeds --seconds"
+    " --first --strict --json",
 )
 @click.argument("models", nargs=-1, metavar="[MODEL…]")
 @click.option("--loss", hidden=True, multiple=True)  # refused, with advice
 @debug_option
 def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
-    """Run a protocol on many random networks, and shrink each failure.
+    """Try random executions, and shrink each failure. A pass is not a proof.
 
-    MODEL is FILE.py[:NAME] or package.module:NAME. Each run passes its function another `graph`, as
-    {name: [neighbours]}. A model without that parameter runs its own network. Without a MODEL, hunt
-    a bundled publish/subscribe protocol or a variant.
+    \b
+    Examples:
+      roamcheck hunt --brokers 2-32            MFT-PubSub on random trees
+      roamcheck hunt mine.py --regressions     only what your variant breaks
+      roamcheck hunt routing.py --seconds 60   your protocol on random graphs
 
-    A hunt is a sample: it finds bugs, but proves nothing.
+    Exit code: 0 no run failed, 1 violated, 2 bad input, 3 undecided. A scenario in which no run
+    fails is undecided.
+    \f
+    MODEL is FILE.py[:NAME], package.module:NAME, FILE.toml or a bundled scenario. Each run passes
+    the model's function another `graph`, as {name: [neighbours]}. A scenario, or a model without
+    that parameter, runs its own network. A variant runs on random trees, as does a bundled protocol
+    if there is no MODEL.
 
-    Exit code: 0 no run failed, 1 a property is violated, 2 bad input, 3 undecided or not passed by
-    --strict, 4 a trace does not replay, 130 interrupted.
+    A scenario's runs do not judge liveness, so they never pass: the exit code is then 3. It is also
+    3 if --strict refuses a pass, 4 if a trace does not replay, and 130 after an interrupt.
     """
     if loss:
         advice = advice_on_rates(models, flags)
         raise UsageError(f"--loss is a rate, but a hunt takes a number of --losses; {advice}")
     question = ask("hunt", models, flags)
-    assert isinstance(question, AnyHunt)
+    assert isinstance(question, AnyHunt | Sample)
     reporter = Reporter(question.json, question.traces, question.tell)
+    if isinstance(question, Sample):
+        sys.exit(reporter.answer_each(question, partial(search_target, reporter)))
     sys.exit(reporter.answer_each(question, partial(hunt_target, reporter)))
 
 
@@ -77,7 +86,7 @@ def advice_on_rates(models: tuple[str, ...], flags: dict[str, Any]) -> str:
 def lossy_sample(models: tuple[str, ...], flags: dict[str, Any]) -> Command | None:
     """Return a `hunt` or `search` command that runs the models with message losses, or None.
 
-    Both are tried, since only `hunt` supplies a `graph`, and only `search` takes a TOML scenario.
+    Both are tried, since only `hunt` supplies a `graph`, and only `search` takes every model.
     `simulate` and `probability` are not tried, as they refuse more kinds of model.
     """
     words = [*models, "--losses", str(ADVISED_LOSSES), *given_words("params")]
@@ -95,7 +104,7 @@ def lossy_sample(models: tuple[str, ...], flags: dict[str, Any]) -> Command | No
     with suppress(ModelError, UsageError), output_hidden():
         for model in models:
             Sample(target=model, **keywords).load().with_model(lambda _: None)
-        return Command.of("search", *words)
+        return Command.of("search" if any(map(takes_params, models)) else "hunt", *words)
     return None
 
 
@@ -135,6 +144,49 @@ def hunt_target(reporter: Reporter, question: AnyHunt) -> ExitCode:
     return result.exit_code
 
 
+def search_target(reporter: Reporter, question: Sample) -> ExitCode:
+    limit = question.time_limit()
+    with report.redirect_model_output():
+        system = limit.run(question.load)
+    announce = partial(reporter.announce, stops_at_first=question.first)
+    with reporter.model_output(), report.status() as show:
+        result = question.examine(
+            system, limit, lambda done: show(progress_text(system.name, done)), announce
+        )
+    # `--no-targets` stops Hypothesis from maximizing the model's measures (metrics of a state).
+    # Warn if there are none.
+    if result.model is not None and not system.builder().measures():
+        warn_unused(["targets"], "on a model without measures")
+    paths = reporter.record(result)
+    if not reporter.lines.quiet:
+        reporter.print_result(result, paths)
+        if report.is_verbose() or "compare" in question.asked.given:
+            print_discoveries(result)
+        reporter.print_traces(result)
+        reporter.conclude(reporter.ending(result, paths, more_runs(question, result)))
+    return result.exit_code
+
+
+def print_discoveries(result: Result) -> None:
+    """Print in which run each trace was found, and the lengths of that run and trace."""
+    # A discovery records how a trace was found: in which run (`example`), and with what length
+    # before shrinking. `shortest` is the minimum length, if a breadth-first search found it.
+    hits = [(p.discovery, name) for name, p in result.properties.items() if p.discovery]
+    rows = [
+        (
+            result.system.label(name),
+            f"{hit.example:,}",
+            str(hit.length),
+            str(result.traces[name].length),
+            "unknown" if hit.shortest is None else str(hit.shortest),
+        )
+        for hit, name in sorted(hits, key=lambda item: item[0].example)
+    ]
+    report.property_table(
+        ("found", "in run", "run's steps", "trace's steps", "shortest (breadth first)"), rows, ()
+    )
+
+
 def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
     """Return commands that sample ten times as many runs or steps, or none after a failure."""
     if result.exit_code not in (ExitCode.HOLDS, ExitCode.UNDECIDED):
@@ -142,7 +194,7 @@ def more_runs(question: AnyHunt | Sample, result: Result) -> list[Command]:
     if question.seconds is not None and result.stats.examples != question.examples:
         option = "--seconds", f"{10 * question.seconds:g}"
     else:
-        option = "--examples", str(10 * max(result.stats.examples, 1))
+        option = "--seeds", str(10 * max(result.stats.examples, 1))
     commands = [again(*option, purpose="to sample more runs")]
     stats = result.stats
     if question.steps and question.steps <= min(stats.depth, MAX_RUN_LENGTH - 1):

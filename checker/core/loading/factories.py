@@ -25,6 +25,10 @@ GRAPH = "graph"  # the parameter that roamcheck itself may supply
 SIZE_PARAMETER = "size_parameter"
 
 
+class NoNetwork(ModelError):
+    """A module has neither a network nor a function that builds one."""
+
+
 class ParamText(str):
     """A parameter value as written after `--set NAME=`, which has yet to be parsed."""
 
@@ -91,7 +95,7 @@ def find_factory(module: ModuleType, file: str, requested: str, params: Collecti
             raise ModelError(f"{file} has no {requested!r}; its networks are {listed}")
         return requested
     if not candidates:
-        raise ModelError(
+        raise NoNetwork(
             f"{file} has no network: write a function that returns a roamcheck.Network, or name"
             f" it: {file}:NAME. A variant needs --protocol"
         )

@@ -49,6 +49,7 @@ def list_command(what: str, json_to: str | None) -> None:
         report.table(
             [HEADINGS.get(column, column) for column in columns],
             [[cell_text(row[column]) for column in columns] for row in rows],
+            wraps=what != "scenarios" or report.is_terminal(),  # a line each, for grep
         )
         if what == "readings":
             report.prose(KINDS_LEGEND)

@@ -107,7 +107,7 @@ def config_for_trace(
         if header.variant is not None and is_python(target):
             # The user has probably given the variant as `target`, so suggest that file. The usual
             # error names the recorded file, which may be an older version.
-            advice = f"--protocol {shell_command(str(target))}, or in Python with protocol="
+            advice = f"--protocol {shell_command(str(target))}, or in Python with protocol=FILE"
             raise UsageError(
                 f"{path}: is a trace of the variant {header.variant.name}; name it with {advice}"
             )

@@ -231,7 +231,7 @@ def commands() -> None:
     \b
     Examples:
       pytest tests/properties                   in a clone: the property suite
-      roamcheck check client-then-broker        MFT-PubSub loses an event
+      roamcheck check client-then-broker        a paper's protocol loses an event
       roamcheck replay roamcheck-traces/client-then-broker.*.delivered.jsonl
       roamcheck sweep --brokers 2-32 --out runs.d     10,000 seeds on Spark
 

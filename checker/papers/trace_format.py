@@ -179,7 +179,7 @@ class Header(RecordedHeader):
         if self.variant is not None:
             raise UsageError(
                 f"{path}: is a trace of the variant {self.variant.name}; name it with --protocol"
-                f" {shell_command(self.variant.file or 'FILE.py')}, or in Python with protocol="
+                f" {shell_command(self.variant.file or 'FILE.py')}, or in Python with protocol=FILE"
             )
         return self.base_config()
 

@@ -187,7 +187,7 @@ class Deviations(Exhaustive, OfModel):
     deviations: int | None = option(
         None,
         "K",
-        "Programs only: explore the executions with up to K delays, faults or other deviations.",
+        "For asyncio programs: try each execution with up to K delays, faults or other deviations.",
         least=0,
     )
     workers: int | None = like(StoresStates, "workers", None, shown="up to all")

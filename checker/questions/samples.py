@@ -134,7 +134,7 @@ class Sample(Runs, Traced, OfModel):
 
 @record(frozen=True, kw_only=True)
 class AnyHunt(Runs, Traced):
-    strict: bool = option(False, SWITCH, "Do not pass after a warning or a suspicion.")
+    strict: bool = option(False, SWITCH, "Do not pass after a warning or a suspected livelock.")
     accept: str | Sequence[str] = like(Exhaustive, "accept", ())
     workers: int | None = option(
         None,

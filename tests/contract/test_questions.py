@@ -153,6 +153,8 @@ def test_the_option_of_another_kind_is_refused_or_warned_about(entry):
             targets, options = [SCENARIO], {}
         if (entry, kind_name) == (FIXTURE, "Sample"):
             options = {"engine": "search"}
+        if (entry.verb, kind_name) == ("hunt", "Sample"):
+            targets = [SCENARIO]
         if entry.verb in ("sweep", "compare"):
             options = options | {"out": "out"}
         assert type(question_from(entry, targets, options)) is kind

@@ -75,7 +75,7 @@ PAGE_FORMATS = ("html", "svg", "shiviz")
 )
 @model_option
 @click.option(
-    "--protocol", metavar="FILE.py", help="The variant to replay a scenario's trace with."
+    "--protocol", metavar="FILE.py", help="Your variant; a trace of it needs this option."
 )
 @common_options
 @help_all_option
@@ -96,6 +96,7 @@ def replay_command(
     \b
     Examples:
       roamcheck replay TRACE --open                           as a sequence chart
+      roamcheck replay TRACE --protocol mine.py               a variant's trace
       roamcheck replay TRACE --protocol mine.py --steps-only  does my fix help?
 
     Exit code: 0 it replays, 2 bad input, 4 it does not replay.

@@ -275,7 +275,9 @@ def test_enumerate_rejects_bad_input_in_one_line(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    code, out, err = run_main(("check", *SMALL, *args, "--json", "-"), monkeypatch, capsys)
+    small = (word for pair in (SMALL[1:3], SMALL[3:]) if pair[0] not in args for word in pair)
+    words = "check", "--enumerate", *small, *args, "--json", "-"
+    code, out, err = run_main(words, monkeypatch, capsys)
     assert code == 2
     (line,) = err.splitlines()
     assert all(text in line for text in fragments), line

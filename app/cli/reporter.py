@@ -22,6 +22,7 @@ from roamcheck.checker.core.wording.closing import outcome_lines
 from roamcheck.checker.core.wording.display import display_name
 from roamcheck.checker.questions.question import Question
 from roamcheck.checker.support.facts import detail
+from roamcheck.checker.support.interrupts import defer_interrupts
 from roamcheck.checker.support.output import HandlerOutput, output_shown
 from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.support.storage.files import FileError, exists, require_writable_folder
@@ -79,6 +80,9 @@ class Reporter:
         self.endings: list[Ending] = []  # the closing blocks of finished targets
         self.pending: Ending | None = None  # the latest closing block, until it is printed
         self.saved: list[SavedTrace] = []
+        # The current target's confirmed violations and their files, for `report_stopped`.
+        self.confirmed: dict[str, tuple[Trace, Path | None]] = {}
+        self.has_record = False  # whether the current target's JSON has been emitted
         # The violations that were announced early and await the final result: property -> trace
         # file.
         self.announced: dict[str, Path | None] = {}
@@ -128,8 +132,14 @@ class Reporter:
             is_skipped = params and not takes_params(target) and any(map(takes_params, targets))
             if is_skipped:
                 report.warn(f"warning: --set has no effect on the scenario {target}")
+            self.confirmed.clear()
+            self.has_record = False
             try:
                 self.codes.append(run(target, () if is_skipped else params))
+            except KeyboardInterrupt:
+                if not self.confirmed:
+                    raise
+                self.codes.append(self.report_stopped())
             except TimeLimitReached as reached:
                 self.codes.append(self.report_no_result(target, reached))
             except RoamcheckError as error:
@@ -154,7 +164,8 @@ class Reporter:
                 self.print_pending()
                 self.pending = overall(self.endings, len(targets))
             if self.pending is not None:
-                report.print_ending(self.pending._replace(exit_code=code))
+                with defer_interrupts():
+                    report.print_ending(self.pending._replace(exit_code=code))
         return code
 
     def conclude(self, ending: Ending) -> None:
@@ -205,6 +216,35 @@ class Reporter:
         self.conclude(Ending(Word.UNDECIDED, f"{target}: {reached}", commands=[longer]))
         return ExitCode.UNDECIDED
 
+    def note_confirmed(self, name: str, prop: PropertyResult, path: Path | None) -> None:
+        """Remember a violation, so that a stop during its slow explanation cannot lose it."""
+        if prop.trace is not None and prop.failed and prop.required:
+            self.confirmed[name] = prop.trace, path
+
+    def report_stopped(self) -> ExitCode:
+        """Report the confirmed violations briefly, since a stop has cut their full report short."""
+        self.announced.clear()  # keep their files
+        name, (trace, path) = next(iter(self.confirmed.items()))
+        system = trace.system
+        if not self.has_record:
+            properties = {
+                key: {"verdict": "violated", "length": each.length, "trace": file and str(file)}
+                for key, (each, file) in self.confirmed.items()
+            }
+            stop = {"name": system.name, "complete": False, "interrupted": True}
+            self.lines.add(system.describe() | stop | {"properties": properties})
+        labels = [display_name(each, system) for each in self.confirmed]
+        ending = Ending(
+            Word.FAILED,
+            f"{system.name}: {display_name(name, system)} is violated",
+            "the command was stopped before it had explained the violation",
+            commands=[replay_command(path, system)] if path else [],
+            violated=labels if len(labels) > 1 else [],
+        )
+        if self.pending is None:  # otherwise the full closing block was ready
+            self.conclude(ending)
+        return ExitCode.INTERRUPTED
+
     def announce(
         self,
         violations: Sequence[EarlyViolation | Unconfirmed],
@@ -227,6 +267,7 @@ class Reporter:
                 with suppress(FileError):  # `record` reports the error if it persists
                     path = self.folder.save(trace, stem, is_final=False)
             self.announced[name] = path
+            self.confirmed[name] = trace, path
             when = f" after {plural(violation.states, 'state')}" if violation.states else ""
             where = path or f"in {trace.system.name}"
             shown = display_name(name, trace.system)
@@ -270,8 +311,14 @@ class Reporter:
         runs = {}
         for name in result.traces:
             self.announced.pop(name, None)
+        is_secondary = name_world and system.world != "real"  # only real-world traces are printed
         try:
-            paths = save_traces(result, self.folder, name_world)
+            with defer_interrupts():
+                paths = save_traces(result, self.folder, name_world)
+                if not is_secondary:
+                    self.confirmed.clear()
+                    for name in sorted(result.traces, key=result.relevance):
+                        self.note_confirmed(name, result[name], paths.get(name))
             runs = self.record_unconfirmed(result)
         except FileError as error:
             # Forget the unconfirmed runs, so that their files are not deleted. They may be the only
@@ -282,7 +329,6 @@ class Reporter:
             self.codes.append(refuse(error))
         if result.stats.time_limit is not None:  # keep the unconfirmed runs; none was refuted
             self.unconfirmed.clear()
-        is_secondary = name_world and system.world != "real"  # only real-world traces are printed
         for name, path in paths.items():
             if name in result.traces:
                 priority = is_secondary, *result.relevance(name)
@@ -316,6 +362,7 @@ class Reporter:
         """Output the result's JSON record, errors and warnings. `paths` has its saved traces."""
         system = result.system
         self.lines.add({**result.to_json(paths), **(extra or {})})
+        self.has_record = True
         for disagreement in result.disagreements:
             print_message(f"error: {system.name}: {disagreement}", is_bad_input=False)
         where = f"{system.name}: in the {system.world} world" if name_world else system.name

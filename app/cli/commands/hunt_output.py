@@ -40,6 +40,8 @@ class FindingOutput(ABC, Generic[F]):
 
     def announce(self, finding: F) -> None:
         files = self.saved(finding)
+        if self.decides(finding):
+            self.reporter.note_confirmed(finding.name, finding.outcome, files.trace)
         path = files.scenario or files.trace
         if self.stops_at_first:  # no announcement, since the final result follows at once
             return
@@ -48,6 +50,10 @@ class FindingOutput(ABC, Generic[F]):
         report.remark(f"{finding.shown_name}: {verdict} with {finding.source()}{where}")
         if len(self.files) == 1:
             report.remark(f"still {self.activity} (Ctrl-C stops; --first stops at a violation)")
+
+    def decides(self, finding: F) -> bool:
+        """Return whether the finding counts for the verdict."""
+        return True
 
     def saved(self, finding: F) -> FindingFiles:
         """Return the finding's files, and write them if this is the first request."""

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import ctypes
 import threading
+from _thread import get_native_id  # the function in `threading` may be patched during a step
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import ModuleType
@@ -46,7 +47,9 @@ def marked(mark: int) -> Iterator[bool]:
 
 def python_threads() -> set[str]:
     threads = threading.enumerate()  # a C thread that has called Python may be there as a dummy
-    return {str(each.native_id) for each in threads if type(each) is not threading._DummyThread}
+    known = {each.native_id for each in threads if type(each) is not threading._DummyThread}
+    # After a fork, Python 3.11 keeps the parent's number in `native_id`.
+    return {*map(str, known), str(get_native_id())}
 
 
 def reachable_addresses(model: object) -> set[int]:

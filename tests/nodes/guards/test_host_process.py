@@ -196,3 +196,15 @@ def test_a_fixture_of_pynng_survives_a_model_that_stubs_it(run):
             push.dial(f"tcp://127.0.0.1:{PORT}", block=False)
             assert server.accept()[0].recv(1)
     """)
+
+
+def test_the_thread_of_a_forked_worker_is_no_c_thread():
+    script = """
+        import os
+        from roamcheck.nodes.guards.barrier import running_threads
+        from roamcheck.nodes.guards.native_threads import python_threads
+        if (child := os.fork()) == 0:
+            os._exit(len(running_threads() - python_threads()))
+        raise SystemExit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    """
+    assert subprocess.call([sys.executable, "-c", textwrap.dedent(script)]) == 0

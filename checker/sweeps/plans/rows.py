@@ -192,9 +192,13 @@ class JobChecker(ReportsDeaths, KeepsModels):
         message = f"the process that checked {' '.join(parts)} {how}; check it alone to see why"
         return row | error_columns(message, ExitCode.UNDECIDED)
 
+    def is_audited(self, job: Job) -> bool:
+        return True
+
     def run(self, job: Job) -> Result:
         if job.seed is None:
-            options = EngineOptions(self.limits.max_states, reduce=self.reduce)
+            audit = None if self.is_audited(job) else 0
+            options = EngineOptions(self.limits.max_states, reduce=self.reduce, audit=audit)
             setup = CheckSetup(diagnoses=False)
             result = check_system(self.load(job), options=options, setup=setup)
         else:

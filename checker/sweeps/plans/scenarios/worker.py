@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from functools import cache
+from zlib import crc32
 
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import System
@@ -26,6 +27,8 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.class_caches import forget_classes
 from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
+
+AUDIT_ONE_IN = 10  # the audit of a small scenario takes longer than its search
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +116,14 @@ class ScenarioChecker(JobChecker):
             # Only the exhaustive job reports unused functions, since a few runs may miss some.
             reports_usage=job.seed is None,
         )
+
+    def is_audited(self, job: Job) -> bool:
+        """Audit each check of a user's code or properties, and a sample of the other checks."""
+        config = job.payload.config
+        if config is None or config.variant is not None:
+            return True
+        # Every tenth number would always have the same protocol, if the sweep has two or five.
+        return crc32(f"{config.scenario.name} {job.number}".encode()) % AUDIT_ONE_IN == 0
 
     def warm_search(self, system: System) -> WarmSearch:
         assert isinstance(system, ScenarioSystem)

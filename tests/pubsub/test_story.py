@@ -7,8 +7,11 @@ import pytest
 from roamcheck import check, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.sweeps.topology import topology_strip
+from roamcheck.checker.core.clues import fates
+from roamcheck.checker.core.clues.investigation import Subject
 from roamcheck.checker.core.presenter.export import format_step, mermaid
 from roamcheck.checker.hunts.networks.findings import moves_of
+from roamcheck.pubsub.story import EventInvestigation
 from support.commands import roamcheck as run
 from support.endings import closing
 
@@ -161,3 +164,12 @@ def test_the_verdict_states_the_bounds_on_moves_and_events(moves, events):
     text = str(check(network))
     assert ("no moves" in text, "at most 1 move" in text) == (moves == 0, moves == 1)
     assert ("one event cannot test in_order" in text) == (events == 1)
+
+
+def test_bisection_finds_the_same_step_but_claims_no_unbroken_stay(monkeypatch):
+    trace = trace_of(pubsub.model(Local, Hoarder), "no_loss", brokers=1, moves=0)
+    case = EventInvestigation(trace, Subject("s1", "e1:a@b1", is_missing=True))
+    [exact] = fates.event_fates(case)
+    monkeypatch.setattr(fates, "VERY_LONG", 0)
+    text = "s1 puts the event in `kept`, and has it there at the end"
+    assert fates.event_fates(case) == [exact._replace(text=text)]

@@ -31,8 +31,8 @@ RARE = 3  # a shape is rare if at most this many steps have it
 # that a few broadcasts do not reach it.
 ROUTINE = 16
 # In a very long trace, only this many steps at each end of a group of similar steps are described
-# in full.
-KEPT_SIMILAR = 8
+# in full. Each costs much if the nodes are large, but fewer steps would seem to have a rare shape.
+KEPT_SIMILAR = RARE + 1
 KEPT_LINES = 5  # the lines kept at each end of a shortened step
 KEPT_WORDS = 24  # the words kept at each end of a shortened line
 # Matches the words of a shape. A change to 0 or 1 counts as a word, so that a step in which a

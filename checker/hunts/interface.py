@@ -66,6 +66,11 @@ class HuntRun(ABC):
         """The number of the model's steps."""
 
     @property
+    def has_long_burst(self) -> bool:
+        """Whether the run repeats a move so often that its trace takes seconds to build."""
+        return False
+
+    @property
     def failure(self) -> Failure | None:
         """The first (*leading*) failure. Shrinking preserves it, and the cause describes it."""
         return self.failures[0] if self.failures else None

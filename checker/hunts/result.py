@@ -6,20 +6,38 @@ were shrunk to small counterexamples.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.wording.display import display_heading, display_name
-from roamcheck.checker.support.facts import Coverage, as_coverage, as_fact, coverage_line, detail
+from roamcheck.checker.support.facts import (
+    Coverage,
+    Fact,
+    as_coverage,
+    as_fact,
+    coverage_line,
+    detail,
+)
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.stats import Stats
 
 from .interface import F, FindingFiles, best_finding
 from .samples import Sample
+
+MAX_NAMED_SEEDS = 6  # the JSON has all
+
+
+def unexamined_text(seeds: Sequence[int]) -> str:
+    """Name the seeds whose long bursts have failed, and the options that examine the first."""
+    named = ", ".join(map(str, seeds[:MAX_NAMED_SEEDS]))
+    noun = "seed" if len(seeds) == 1 else "seeds"
+    more = ", …" if len(seeds) > MAX_NAMED_SEEDS else ""
+    advice = f"to examine one, add --seed {seeds[0]} --seeds 1"
+    return f"{noun} {named}{more} failed in a long burst, not examined; {advice}"
 
 
 @dataclass(frozen=True)
@@ -51,6 +69,7 @@ class SeedResult(Result, Generic[F]):
         failing_runs: How many runs violated each property. A run may count for several.
         cut_short_runs: The runs that a failure of any property has ended.
         shrunk_runs: The failing runs that were shrunk.
+        unexamined_seeds: The seeds of failing long bursts that were left unconfirmed.
         inherited_runs: With `regressions`, the failing runs that the unchanged protocol fails too.
             `failing_runs` leaves them out.
         judged_runs: For each property, the runs that could have shown it to be false.
@@ -60,6 +79,7 @@ class SeedResult(Result, Generic[F]):
     failing_runs: Mapping[str, int]
     cut_short_runs: int
     shrunk_runs: int
+    unexamined_seeds: tuple[int, ...] = ()
     inherited_runs: int = 0
     unfinished_runs: int = 0  # the runs whose steps ran out
     judged_runs: Mapping[str, int] = field(default_factory=dict)
@@ -84,6 +104,7 @@ class SeedResult(Result, Generic[F]):
             "failing_runs": dict(self.failing_runs),
             "cut_short_runs": self.cut_short_runs,
             "shrunk_runs": self.shrunk_runs,
+            **({"unexamined_seeds": [*self.unexamined_seeds]} if self.unexamined_seeds else {}),
             "unfinished_runs": self.unfinished_runs,
             "judged_runs": dict(self.judged_runs),
             "findings": [finding.to_json(FindingFiles()) for finding in self.findings],
@@ -114,7 +135,10 @@ class SeedResult(Result, Generic[F]):
 
     def failure_facts(self, name: str) -> list[str]:
         finding = self.finding(name) or best_finding(self.findings, name)
-        return [*(finding.facts() if finding else ()), *super().failure_facts(name)]
+        facts = finding.facts() if finding else []
+        if self.unexamined_seeds:
+            facts.append(Fact("skipped", unexamined_text(self.unexamined_seeds)))
+        return [*facts, *super().failure_facts(name)]
 
     def ending_about(self, name: str | None, word: Word) -> Ending:
         """Return the report's closing block, with the assumptions of the failing run.

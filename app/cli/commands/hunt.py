@@ -48,8 +48,8 @@ def hunt(models: tuple[str, ...], loss: tuple[str, ...], **flags: Any) -> None:
       roamcheck hunt mine.py --regressions     only what your variant breaks
       roamcheck hunt routing.py --seconds 60   your protocol on random graphs
 
-    Exit code: 0 no run failed, 1 violated, 2 bad input, 3 undecided. A scenario in which no run
-    fails is undecided.
+    Exit code: 0 no run failed, 1 violated, 2 bad input, 3 undecided. A scenario never gets 0,
+    since its runs do not judge liveness.
     \f
     MODEL is FILE.py[:NAME], package.module:NAME, FILE.toml or a bundled scenario. Each run passes
     the model's function another `graph`, as {name: [neighbours]}. A scenario, or a model without
@@ -220,6 +220,9 @@ class ProgressLog:
         done = self.latest
         if self.has_status_line and done and done.seconds >= report.SECONDS_BEFORE_STATUS:
             return None
+        if done and done.activity:  # the runs so far say nothing of how long this will take
+            text = f": run {done.examples:,}, {done.activity}, after {rough_time(seconds)}"
+            return after_name(self.name, text, LOG_WIDTH)
         estimates = [] if self.time_limit is None else [self.time_limit - seconds]
         if done is None or not done.examples:
             text = f"still in its first run after {rough_time(seconds)}"

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.interface import HuntRun
+from roamcheck.checker.hunts.long_bursts import is_long
 from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.nodes.limits.reading import Limit
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -242,6 +243,10 @@ class FastRun(HuntRun):
     def is_complete(self) -> bool:
         """Whether the run has an end at which its properties can be judged."""
         return self.ending not in INCOMPLETE
+
+    @property
+    def has_long_burst(self) -> bool:
+        return self.long_burst is not None and is_long(self.long_burst.length)
 
     @property
     def is_out_of_steps(self) -> bool:

@@ -2,6 +2,7 @@
 
 import os
 import signal
+from dataclasses import replace
 from pathlib import Path
 from time import sleep
 
@@ -180,7 +181,7 @@ def test_a_violation_outlives_a_worker(in_worker):
 
 def test_an_interrupt_keeps_the_failure_and_ends_the_workers():
     def interrupt(progress):
-        if progress.activity and search.workers:
+        if progress.activity.startswith("shrinking") and search.workers:
             pids.extend(each.fork.pid for each in search.workers.processes)
             signal.raise_signal(signal.SIGINT)
 
@@ -291,9 +292,18 @@ def test_a_log_shows_progress_within_a_run(monkeypatch):
 
 
 @pytest.mark.parametrize(("limit", "left"), [(None, "9 min"), (100, "40 s")])
-def test_a_log_tells_the_time_left(limit, left):
+def test_a_log_tells_the_time_left_unless_it_is_confirming(limit, left):
     log = ProgressLog("babel", limit)
     log.latest = SamplingProgress(
         examples=10, max_examples=100, steps=0, states=0, traces=0, seconds=1
     )
     assert log.line(60) == f"babel: 10 of 100 runs in 60 s, 0 traces, about {left} left"
+    log.latest = replace(log.latest, activity="confirming 9 steps")
+    assert log.line(60) == "babel: run 10, confirming 9 steps, after 60 s"
+
+
+def test_progress_tells_shrinking_from_confirming():
+    reports = []
+    GraphSearch(network(always=[hears_one]), first=True, progress=reports.append).run()
+    activities = [each.activity.split()[0] for each in reports if each.activity]
+    assert activities == ["shrinking", "confirming"]

@@ -2,6 +2,7 @@
 
     python benchmarks/sweeps.py [--jobs N] [--rounds N] [--memory-jobs SMALL LARGE] [--keep]
     python benchmarks/sweeps.py --only seeds [--seeds SMALL LARGE]
+    python benchmarks/sweeps.py --only cores [--delivery-seeds N] [--rounds N] [--keep]
 
 Throughput: whole `roamcheck sweep` commands alternate, and each Spark run is compared with the mean
 of the single-process runs before and after it. Every job checks two-phase commit with five
@@ -11,6 +12,9 @@ Memory: the peak resident size of the driver's Python process and of its JVM, fo
 
 Seeds: the same for the random searches of a trivial model. Each sweep is killed when it has stored
 a third of them, resumed and reported on, and every seed must then be counted once.
+
+Cores: a measurement of delivery without Spark, with one worker and with all cores. Whole commands
+alternate, and must store equal rows. The ratio is the median of all cores' time over one worker's.
 
 --keep writes benchmarks/results/sweeps.json, except with --only seeds. Linux only.
 """
@@ -37,7 +41,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from distributed import sample_usage
-from harness import processor
+from harness import ROAMCHECK, processor, run_timed
 
 from roamcheck.checker.sweeps.stores.parquet import count_rows, read_rows
 from roamcheck.checker.sweeps.stores.storage import LocalStore, open_store
@@ -83,6 +87,7 @@ def race():
 """
 STATES = {TRIVIAL: 1, TYPICAL: 8_832}
 POLL_SECONDS = 0.1
+DELIVERY = "sweep --brokers 8 --loss 0,5%,20% --radio detected --master none --out out"
 
 
 class Run(NamedTuple):
@@ -96,6 +101,8 @@ def run_sweep(master: str, jobs: int, model: str, *, sample_memory: bool = False
     """Run `roamcheck sweep`, and exit unless each job found the expected number of states."""
     command = [sys.executable, "-m", "roamcheck", "sweep", "repeated.py:repeated", "--out=out"]
     command += [f"--master={master}", f"--set=repetition=1..{jobs}"]
+    if master == "none":
+        command.append("--workers=1")
     peaks: dict[str, float] = {}
     with TemporaryDirectory() as scratch:
         shutil.copy(ROOT / "examples" / "two_phase_commit.py", scratch)
@@ -135,6 +142,35 @@ def measure_throughput(master: str, jobs: int, rounds: int) -> dict[str, Any]:
         "single": {"seconds": single},
         "spark": {"seconds": spark},
         "ratio": median_ratio(single, spark),
+    }
+
+
+def run_delivery(seeds: int, *options: str) -> tuple[float, list[dict[str, Any]]]:
+    """Return the seconds of a sweep of delivery, and its rows without their times."""
+    with TemporaryDirectory() as scratch:
+        command = [*ROAMCHECK, *DELIVERY.split(), f"--seeds={seeds}", *options]
+        seconds = run_timed(command, Path(scratch)).wall
+        rows = [row | {"seconds": None} for row in LocalStore(Path(scratch, "out")).rows()]
+    print(f"{' '.join(options) or 'all cores'}: {len(rows):,} runs in {seconds:.1f} s", flush=True)
+    return round(seconds, 2), sorted(rows, key=lambda row: row["job"])
+
+
+def measure_cores(seeds: int, rounds: int) -> dict[str, Any]:
+    """Return the times of alternating sweeps with one worker and all cores, and their ratio."""
+    run_delivery(1)  # fills the file cache
+    single, shared = [], []
+    for _ in range(rounds):
+        seconds, expected = run_delivery(seeds, "--workers=1")
+        single.append(seconds)
+        seconds, rows = run_delivery(seeds)
+        shared.append(seconds)
+        if rows != expected:
+            sys.exit("the rows depend on the number of workers")
+    return {
+        "command": f"{DELIVERY} --seeds {seeds}",
+        "one_worker": {"seconds": single},
+        "all_cores": {"seconds": shared},
+        "ratio": round(median(b / a for a, b in zip(single, shared, strict=True)), 2),
     }
 
 
@@ -214,14 +250,18 @@ def parse_arguments() -> argparse.Namespace:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--jobs", type=int, default=100, metavar="N", help="per throughput run")
-    parser.add_argument("--rounds", type=int, default=1, metavar="N", help="timed Spark runs")
+    parser.add_argument("--rounds", type=int, default=1, metavar="N", help="of timed runs")
+    parser.add_argument("--delivery-seeds", type=int, default=550, metavar="N")
     parser.add_argument("--memory-jobs", type=int, nargs=2, default=(2_000, 20_000), metavar="N")
     parser.add_argument("--seeds", type=int, nargs=2, default=(10_000, 1_000_000), metavar="N")
     parser.add_argument("--cores", type=int, default=2, metavar="N", help="use local[N]")
-    parser.add_argument("--only", choices=("throughput", "memory", "seeds"))
+    parser.add_argument("--only", choices=("throughput", "memory", "seeds", "cores"))
     parser.add_argument("--keep", action="store_true")
     args = parser.parse_args()
-    if min(args.jobs, args.rounds, args.cores, *args.memory_jobs, *args.seeds) < 1:
+    if (
+        min(args.jobs, args.rounds, args.cores, args.delivery_seeds, *args.memory_jobs, *args.seeds)
+        < 1
+    ):
         parser.error("all numbers must be positive")
     return args
 
@@ -241,12 +281,16 @@ def main() -> None:
         record["throughput"] = measure_throughput(master, args.jobs, args.rounds)
     if args.only in (None, "memory"):
         record["memory"] = [measure_memory(master, jobs) for jobs in args.memory_jobs]
+    if args.only in (None, "cores"):
+        record["delivery"] = measure_cores(args.delivery_seeds, args.rounds)
     if args.only == "seeds":
         record["seeds"] = [measure_seeds(master, seeds) for seeds in args.seeds]
     print(json.dumps(record, indent=1))
     if args.keep and args.only != "seeds":
         stored = json.loads(RESULTS.read_text(encoding="utf-8")) if args.only else {}
-        kept = {part: stored[part] for part in ("throughput", "memory") if part in stored}
+        kept = {
+            part: stored[part] for part in ("throughput", "memory", "delivery") if part in stored
+        }
         RESULTS.write_text(json.dumps(kept | record, indent=1) + "\n", encoding="utf-8")
 
 

@@ -55,6 +55,7 @@ def sweep_point(reporter: Reporter, next_step: Command, question: DeviationSweep
     opened = sweep_session(question.master, question.conf or {})
     with starting_spark(opened, on_spark=question.master != NO_SPARK) as session:
         store = open_store(str(question.out), session, ANSWERS)
+        store.workers = question.workers
         with store.locked():
             try:
                 with reporter.model_output(), report.progress(jobs.system.name) as progress:

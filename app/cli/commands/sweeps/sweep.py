@@ -1,4 +1,4 @@
-"""The `sweep` command, which checks many configurations, on Spark or in one process."""
+"""The `sweep` command, which checks many configurations, with or without Spark."""
 
 from __future__ import annotations
 
@@ -119,6 +119,7 @@ def sweep(models: tuple[str, ...], **flags: Any) -> None:
             opened = sweep_session(question.master, question.conf or {})
             session = stack.enter_context(starting_spark(opened, on_spark=on_spark))
             store = open_store(out, session)
+            store.workers = question.workers
             stack.enter_context(store.locked())
             if plan.kind == HUNT:
                 from roamcheck.checker.sweeps.report.summary import expect_hunt_summary

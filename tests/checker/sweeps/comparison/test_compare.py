@@ -10,6 +10,7 @@ import pytest
 import roamcheck as api
 from roamcheck.checker.papers.hunts.lockstep import LockstepHunter
 from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.support import forks
 from roamcheck.checker.sweeps.comparison import pairs, stages
 from roamcheck.checker.sweeps.jobs import Batch, Job
 from roamcheck.checker.sweeps.runners.isolation import run_side_by_side
@@ -74,7 +75,7 @@ def few_runs(monkeypatch, tmp_path):
     monkeypatch.setattr(stages, "LEAST_HUNTED", 4)
     monkeypatch.setattr(stages, "LEAST_MEASURED", 2)
     monkeypatch.setattr(stages, "SHRUNK_PER_KIND", 1)
-    monkeypatch.setattr(stages, "unasked_workers", lambda: 1)  # each fork loads the protocols
+    monkeypatch.setattr(forks, "unasked_workers", lambda: 1)  # each fork loads the protocols
     monkeypatch.setattr(pairs, "SHRUNK", {pairs.BASE: 1, pairs.VARIANT: 1})
     Path("drops.py").write_text(DROPS_EVENTS)
     Path("unsent.py").write_text(UNSENT)

@@ -127,7 +127,7 @@ def test_interrupted_hunt_has_the_findings_of_its_finished_stages(tmp_path, monk
         return seed_columns(worker, number, seed)
 
     monkeypatch.setattr(HuntWorker, "seed_columns", interrupted)
-    record = hunt(tmp_path)
+    record = hunt(tmp_path, "--workers=1")
     assert (record["complete"], record["hunts"][0]["seeds"]) == (False, 17)
     assert (tmp_path / record["hunts"][0]["findings"][0]["trace"]).exists()
 

@@ -102,6 +102,8 @@ def time_for(monkeypatch):
         allow(left - 1)
 
     monkeypatch.setattr(tasks.RowBuffer, "add", counted)
+    # Only one process stops after an exact number of rows.
+    monkeypatch.setattr(pipeline, "may_fork_unasked", lambda: False)
     monkeypatch.setattr(pipeline, "monotonic", lambda: clock() + 3600 * (left <= 0))
     return allow
 

@@ -33,11 +33,10 @@ MAX_NAMED_SEEDS = 6  # the JSON has all
 
 def unexamined_text(seeds: Sequence[int]) -> str:
     """Name the seeds whose long bursts have failed, and the options that examine the first."""
-    named = ", ".join(map(str, seeds[:MAX_NAMED_SEEDS]))
-    noun = "seed" if len(seeds) == 1 else "seeds"
+    named = ", ".join(f"seed {seed}" for seed in seeds[:MAX_NAMED_SEEDS])
     more = ", …" if len(seeds) > MAX_NAMED_SEEDS else ""
     advice = f"to examine one, add --seed {seeds[0]} --seeds 1"
-    return f"{noun} {named}{more} failed in a long burst, not examined; {advice}"
+    return f"{named}{more} failed in a long burst, not examined; {advice}"
 
 
 @dataclass(frozen=True)

@@ -64,3 +64,9 @@ def test_a_caller_in_python_gets_a_verdict_for_each_broken_property():
     result = hunt("tally.py", examples=9, workers=1)
     assert result["left_fits"].failed
     assert result["right_fits"].failed
+
+
+def test_pytest_passes_no_property_whose_failing_run_is_unconfirmed(roamcheck, monkeypatch):
+    monkeypatch.setattr("roamcheck.checker.hunts.search.SeedSearch.examine_latest", lambda _: None)
+    with pytest.raises(AssertionError, match=r"add --seed \d+ --seeds 1"):
+        roamcheck("tally.py", engine="hunt", examples=9).holds("right_fits")

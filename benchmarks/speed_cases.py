@@ -82,10 +82,12 @@ CASES: dict[str, Case | Sampling] = {
         "examples/classes/routing.py",
         "--nodes 32 --set thrifty=False --set at_most=40 --seeds 5",
     ),
-    "program-locks": Case("tests/programs/models/lock_service.py", "overlaps=1", 2_467),
+    "program-locks": Case("tests/extensions/programs/models/lock_service.py", "overlaps=1", 2_467),
     "program-upload": Case("benchmarks/models/upload.py", "", 1_853),
     "program-deviations": Sampling(
-        "tests/programs/models/lock_service.py", "--set overlaps=1 --deviations 2", "check"
+        "tests/extensions/programs/models/lock_service.py",
+        "--set overlaps=1 --deviations 2",
+        "check",
     ),
     "paxos-small": Case("examples/paxos.py", "", 16_668, naive=True),
     "history": Case("benchmarks/models/history.py", "", 34_940, naive=True),

@@ -24,8 +24,8 @@ from support.tables import sample
 
 SCENARIO, NETWORK = map(str, MODELS.values())
 GRAPHS = str(FOLDER / "graphs.py")
-PROGRAMS = f"{FOLDER.parents[1] / 'programs' / 'models' / 'gated.py'}:collector"
-FLOOD = f"{FOLDER.parents[1] / 'pubsub' / 'pubsub_lossy.py'}:flood"
+PROGRAMS = f"{FOLDER.parents[1] / 'extensions/programs' / 'models' / 'gated.py'}:collector"
+FLOOD = f"{FOLDER.parents[1] / 'extensions/pubsub' / 'pubsub_lossy.py'}:flood"
 CONDITION = "a PUB is in flight on the link that falls"
 ENUMERATE = {"enumerate": True, "brokers": 2, "moves": 0}
 SMALLEST = {  # by kind: its verb, its targets and the options that choose it

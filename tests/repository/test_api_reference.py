@@ -28,7 +28,11 @@ def file_of(path: str) -> Path | None:
     parts = path.split(".")[1:]
     files = (
         file
-        for base in (ROOT.joinpath(*parts), ROOT.joinpath("app", "_parent", *parts))
+        for base in (
+            ROOT.joinpath(*parts),
+            ROOT.joinpath("extensions", *parts),
+            ROOT.joinpath("app", "_parent", *parts),
+        )
         for file in (Path(f"{base}.py"), base / "__init__.py")
     )
     # A file system that ignores case would take the class `Client` for the module `client`.

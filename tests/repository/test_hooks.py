@@ -22,6 +22,7 @@ from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.objects.references import FreezerHooks
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, Runtime
 from roamcheck.nodes.typed_handlers import Handlers
+from support.sources import source_files
 
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("app", "checker", "model", "nodes", "programs")
@@ -38,8 +39,8 @@ def is_core(kind: type) -> bool:
 def subclasses() -> list[tuple[type, ast.ClassDef]]:
     """Return the classes of `programs/` that have a base, each with its definition."""
     found = []
-    for file in sorted((ROOT / "programs").rglob("*.py")):
-        name = ".".join(("roamcheck", *file.relative_to(ROOT).with_suffix("").parts))
+    for path, file in source_files("programs"):
+        name = ".".join(("roamcheck", *Path(path).with_suffix("").parts))
         for node in ast.parse(file.read_text(encoding="utf-8")).body:
             if isinstance(node, ast.ClassDef) and node.bases:
                 found.append((getattr(import_module(name), node.name), node))
@@ -105,7 +106,7 @@ def test_no_hook_is_a_class_attribute_which_cannot_be_marked():
 
 
 def test_no_hook_is_found_by_the_names_of_an_objects_methods():
-    files = (file for package in PACKAGES for file in (ROOT / package).rglob("*.py"))
+    files = (file for _, file in source_files(*PACKAGES))
     assert [
         file for file in files if "@runtime_checkable" in file.read_text(encoding="utf-8")
     ] == []

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+from support.sources import source_files
+
 ROOT = Path(__file__).parents[2]
 PACKAGES = (
     "app",
@@ -21,7 +23,7 @@ POINTER = re.compile(r"`([a-z_]+)(/[a-z_0-9/]+\.(?:py|pxi))`")
 
 
 def test_each_path_in_backquotes_is_the_end_of_a_real_one() -> None:
-    files = (path for package in PACKAGES for path in (ROOT / package).rglob("*"))
+    files = (path for _, path in source_files(*PACKAGES, pattern="*"))
     sources = [path for path in files if path.suffix in (".py", ".pxi")]
     real = "".join(f"/{path.relative_to(ROOT).as_posix()}\n" for path in sources)
     readers = [path for path in sources if path.suffix == ".py"]

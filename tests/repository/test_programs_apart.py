@@ -1,14 +1,13 @@
 """Other packages call what a `Runtime` supplies. They neither name nor detect programs."""
 
 import re
-from pathlib import Path
 
 import pytest
 
 from roamcheck import Program
 from roamcheck.nodes.runtime import PLAIN_RUNTIME, RUNTIME_PACKAGES, STEP_MODULES
+from support.sources import source_files
 
-ROOT = Path(__file__).parents[2]
 PACKAGES = ("app", "checker", "model", "native", "nodes", "pubsub", "server", "simulator", "spec")
 RULES = {  # a pattern, and the only files that may contain it
     "module": (r"roamcheck[./]programs", {"app/_parent/__init__.py"}),  # exports `Program`
@@ -32,9 +31,8 @@ CAPABILITIES = {
 @pytest.mark.parametrize("rule", RULES)
 def test_no_other_package_singles_out_programs(rule):
     pattern, allowed = RULES[rule]
-    files = (file for package in PACKAGES for file in (ROOT / package).rglob("*.py"))
-    found = (file for file in files if re.search(pattern, file.read_text(encoding="utf-8")))
-    assert {file.relative_to(ROOT).as_posix() for file in found} == allowed
+    texts = ((name, path.read_text(encoding="utf-8")) for name, path in source_files(*PACKAGES))
+    assert {name for name, text in texts if re.search(pattern, text)} == allowed
 
 
 @pytest.mark.parametrize("runtime", [PLAIN_RUNTIME, Program.__runtime__], ids=["plain", "program"])

@@ -19,7 +19,7 @@ from support.commands import roamcheck
 
 ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples" / "programs"
-FEATURES = ROOT / "tests" / "programs" / "models" / "redis_features.py"
+FEATURES = ROOT / "tests" / "extensions" / "programs" / "models" / "redis_features.py"
 
 # Each step is a client's name and its commands, which it sends in one write. `wait` lets 60 ms or
 # more pass. Each short duration ends within the waits that follow it.

@@ -6,6 +6,7 @@ from importlib import metadata, resources
 from pathlib import Path
 
 import roamcheck
+from support.sources import FOLDERS, source_files
 
 ROOT = Path(__file__).parents[2]
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
@@ -28,23 +29,7 @@ def test_the_spark_extra_includes_the_sweeps_extra() -> None:
 
 
 def test_every_source_folder_is_a_package() -> None:
-    folders = {
-        source.parent
-        for package in (
-            "native",
-            "nodes",
-            "spec",
-            "model",
-            "checker",
-            "programs",
-            "pubsub",
-            "simulator",
-            "server",
-            "app",
-        )
-        for source in (ROOT / package).rglob("*.py")
-    }
-    assert folders
+    folders = {path.parent for _, path in source_files(*FOLDERS.keys() - {"examples"})}
     assert [
         str(folder.relative_to(ROOT))
         for folder in sorted(folders)

@@ -59,7 +59,9 @@ def test_no_run_an_interrupt_or_an_unconfirmed_failure_never_passes():
     assert code(properties=unknown, failing_runs={"in_step": 1}) == 3
 
 
-@pytest.mark.parametrize("words", [["peers-b", "--nodes=3"], [GRAPHS, "--brokers=3"], ["--nodes=3"]])
+@pytest.mark.parametrize(
+    "words", [["peers-b", "--nodes=3"], [GRAPHS, "--brokers=3"], ["--nodes=3"]]
+)
 def test_the_two_kinds_of_hunt_do_not_mix(words):
     done = roamcheck("hunt", *words)
     assert (done.returncode, "--brokers" in done.stderr) == (2, True)

@@ -13,7 +13,7 @@ from roamcheck.app.cli.commands.sweeps.grid import verdict_cells
 from roamcheck.app.cli.commands.sweeps.report import sweep_report as report_command
 from roamcheck.app.cli.commands.sweeps.sweep import sweep as sweep_command
 
-MODEL = str(Path(__file__).parents[3] / "programs" / "models" / "counters.py")
+MODEL = str(Path(__file__).parents[3] / "extensions/programs" / "models" / "counters.py")
 
 
 def test_a_violation_in_a_sweep_outranks_an_earlier_suspicion():

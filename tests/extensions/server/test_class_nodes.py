@@ -17,7 +17,7 @@ from roamcheck.server.driver import RunTiming
 from roamcheck.server.processes import start_tasks
 from support.commands import roamcheck
 
-EXAMPLES = Path(__file__).parents[2] / "examples"
+EXAMPLES = Path(__file__).parents[3] / "examples"
 
 
 def run(network, folder, times=1, verdict=Conformance.RUN):

@@ -8,7 +8,7 @@ from pathlib import Path
 from support.brokers import NAMES, Brokers, in_event_loop, publish, take
 from support.commands import roamcheck
 
-EXAMPLE = Path(__file__).parents[3] / "examples" / "brokers" / "migrating.py"
+EXAMPLE = Path(__file__).parents[4] / "examples" / "brokers" / "migrating.py"
 
 
 def test_example_delivers_each_matching_event_exactly_once(tmp_path):

@@ -15,7 +15,7 @@ import pytest
 from roamcheck import Harness
 from support.mosquitto import HOST, TIMEOUT, connect, drain, mosquitto, read_packet
 
-MODEL = run_path(str(Path(__file__).parents[2] / "examples" / "rivals" / "mqtt.py"))
+MODEL = run_path(str(Path(__file__).parents[3] / "examples" / "rivals" / "mqtt.py"))
 CODES = {"publish": 3, "puback": 4, "pubrec": 5, "pubrel": 6, "pubcomp": 7}
 KINDS = {code: kind for kind, code in CODES.items()}
 BRIDGE = [("b1", "b2"), ("b2", "b1")]  # An end of a link is a broker and its peer.

@@ -5,7 +5,7 @@ decides which loop iterates next, when a job runs, and when time passes. An *out
 logs once nothing is left to do. If one is missed, the named bounds are lifted. The check must then
 reach it, or stop at its limit of states.
 
-`pytest -m "" -rP tests/programs/test_real_runs.py` prints the counts.
+`pytest -m "" -rP tests/extensions/programs/test_real_runs.py` prints the counts.
 """
 
 import asyncio

@@ -18,7 +18,7 @@ from roamcheck.server.processes import LOOPBACK, make_node, serve, start_tasks
 from roamcheck.server.standalone import manage_links
 from support.tables import sample
 
-CROSSING = Path(__file__).parents[2] / "examples" / "classes" / "crossing_dials.py"
+CROSSING = Path(__file__).parents[3] / "examples" / "classes" / "crossing_dials.py"
 
 
 def play(model, folder, times, **params):

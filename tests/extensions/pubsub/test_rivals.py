@@ -8,7 +8,7 @@ import pytest
 
 from support.commands import roamcheck
 
-RIVALS = Path(__file__).parents[2] / "examples" / "rivals"
+RIVALS = Path(__file__).parents[3] / "examples" / "rivals"
 EARLY_MOVE = "brokers=2 moves=1 overlap=2 topics=a"
 PAGE = (RIVALS.parents[1] / "docs" / "findings" / "rivals.md").read_text(encoding="utf-8")
 CASES = ("announced", "silent", "overlapping", "migration", "partition")

@@ -8,7 +8,7 @@ from roamcheck import Network, Program, check, load
 from roamcheck.server.broker.peers import Peers
 from roamcheck.server.broker.service import BrokerService
 
-MODEL = Path(__file__).parents[3] / "examples" / "brokers" / "checked.py"
+MODEL = Path(__file__).parents[4] / "examples" / "brokers" / "checked.py"
 
 
 @pytest.mark.slow

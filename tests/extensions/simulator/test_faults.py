@@ -27,7 +27,7 @@ from support.networks import Reader, Sender
 from support.oracle.generator import random_network, with_class_nodes
 from support.tables import sample
 
-EXAMPLES = Path(__file__).parents[2] / "examples" / "classes"
+EXAMPLES = Path(__file__).parents[3] / "examples" / "classes"
 TIMED_OR_NOT = pytest.mark.parametrize("latency", [None, 1])
 
 

@@ -13,7 +13,7 @@ from support.one_program import OneProgram
 
 pytestmark = pytest.mark.newest_python
 
-EXAMPLES = Path(__file__).parents[2] / "examples"
+EXAMPLES = Path(__file__).parents[3] / "examples"
 CLEANS_UP = """
 loop = asyncio.get_running_loop()
 try:

@@ -14,7 +14,7 @@ from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.rules import Reaction
 
-ORDERED = Path(__file__).parents[2] / "examples" / "rivals" / "ordered.py"
+ORDERED = Path(__file__).parents[3] / "examples" / "rivals" / "ordered.py"
 TINY = {"brokers": 1, "moves": 0, "events": 1, "topics": "a"}
 CALLS = []
 

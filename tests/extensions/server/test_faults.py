@@ -42,7 +42,7 @@ from support.networks import Reader, Sender
 from support.oracle.generator import random_network, with_class_nodes
 from support.tables import sample
 
-TAKEOVER = Path(__file__).parents[2] / "examples" / "classes" / "mqtt_takeover.py"
+TAKEOVER = Path(__file__).parents[3] / "examples" / "classes" / "mqtt_takeover.py"
 
 
 def run(network, folder, times=1, **pace):

@@ -23,7 +23,7 @@ from roamcheck.server.driver import RunRecord, RunTiming
 from roamcheck.server.processes import start
 from support.tables import sample
 
-EXAMPLES = Path(__file__).parents[2] / "examples"
+EXAMPLES = Path(__file__).parents[3] / "examples"
 WITHOUT_FREE_MOVES = [name for name in bundled_scenarios() if load_scenario(name).free == Free()]
 
 

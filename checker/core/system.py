@@ -197,6 +197,10 @@ class System(ABC):
         """Return the system with its default properties added to the selected ones."""
         return self
 
+    def second_builder(self) -> ModelBuilder:
+        """Return a builder for experiments on a trace. They must satisfy all the properties."""
+        return self.with_all_properties().builder()
+
     def with_learned(self, more: Learned) -> Self:
         """Return the system with these facts added to `learned`."""
         return replace(self, learned=self.learned | more)

@@ -12,10 +12,10 @@ from math import inf
 
 from roamcheck.checker.core.clues.investigation import Investigation, Subject
 from roamcheck.checker.core.clues.values import Path, contains
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.traces.fates import DELIVERED
 from roamcheck.checker.core.traces.trace import Trace
 from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.hooks import NetworkHooks
 
 from .environment import World
 from .reconnect import ATTRIBUTES

@@ -11,7 +11,7 @@ from dataclasses import field
 from os.path import dirname
 from typing import Any
 
-from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.model.compiler.guards import GuardHooks
 from roamcheck.model.network import kind_of
 from roamcheck.nodes.guards.functions import FunctionGuards

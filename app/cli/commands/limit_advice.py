@@ -15,9 +15,9 @@ from dataclasses import replace
 from inspect import signature
 
 from roamcheck.app.cli.terminal.next_steps import given_words
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import GRAPH, ParamText
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.questions.samples import GraphHunt
 from roamcheck.checker.support.output import output_hidden

@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.hooks import CheckerHooks
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.live.structure import Comparison, Difference, Shape, shape_of, short
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.hooks import CheckerHooks
 from roamcheck.model.compiler.layout import BUDGET
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Property, PropertyKind, State

@@ -19,12 +19,11 @@ from functools import cache
 from types import FrameType, FunctionType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.system import ModelBuilder, System
 from roamcheck.checker.core.traces.execution import execute_step
 from roamcheck.checker.core.traces.lassos import has_unmet_premise
 from roamcheck.checker.core.traces.links import LinkSlots
 from roamcheck.checker.core.traces.spaces import ReferenceSpace
-from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.core.traces.trace import Builder, TraceStep
 from roamcheck.checker.core.traces.tracking import TrackedMessage
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.steps import action_of
@@ -64,7 +63,7 @@ class Replica:
     """A second build of a trace's model, on which the trace's schedule runs with changes."""
 
     def __init__(
-        self, case: Investigation, builder: ModelBuilder, model: Model, layout: NodeLayout
+        self, case: Investigation, builder: Builder, model: Model, layout: NodeLayout
     ) -> None:
         self.case = case
         self.builder = builder
@@ -114,7 +113,7 @@ class Replica:
         """Limit the lines that user code runs in the block. Turn any failure into Inconclusive."""
         previous = sys.gettrace()
         try:
-            with self.builder.system.imports():  # so that a forbidden call ends only this run
+            with self.case.trace.system.imports():  # so that a forbidden call ends only this run
                 sys.settrace(self.count_lines)
                 yield
         except (Exception, EndlessStep) as error:
@@ -335,10 +334,9 @@ def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
 
     They are invalid if the changed code has written to a global. That write is undone.
     """
-    system = case.trace.system
-    if not isinstance(system, System) or not case.can_rerun or not case.trace.steps:
+    if not case.can_rerun or not case.trace.steps:
         return False
-    builder = system.with_all_properties().builder()
+    builder = case.trace.system.second_builder()
     is_valid = False
 
     def run(model: Model, layout: NodeLayout) -> None:

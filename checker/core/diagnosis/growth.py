@@ -14,7 +14,7 @@ from itertools import pairwise
 from sys import maxsize
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.hooks import CheckerHooks
+from roamcheck.checker.hooks import CheckerHooks
 from roamcheck.model.interface import Model, Slot
 from roamcheck.nodes.runtime import Runtime
 

@@ -10,7 +10,6 @@ from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import (
     find_factory,
     missing_params,
@@ -19,6 +18,7 @@ from roamcheck.checker.core.loading.factories import (
     refuse_text,
 )
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.origins import is_source_name, top_level

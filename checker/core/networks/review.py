@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.system import OtherMeaning, Review
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.verdicts.unreached import Unreached, far_limit
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.guards import NetworkGuards

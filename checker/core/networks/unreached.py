@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 
-from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.verdicts.unreached import MissedRange, Unreached
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.compiler.budget import BUDGET_ACTIONS, CallKind, FaultBudget, Names

@@ -12,7 +12,7 @@ from dataclasses import field, fields, is_dataclass, replace
 from functools import cache
 from typing import Any, NamedTuple, TypeVar
 
-from roamcheck.checker.core.hooks import CheckerHooks
+from roamcheck.checker.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Value

@@ -15,8 +15,8 @@ from inspect import signature
 from random import Random
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import function_of
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.hunts import bursts, long_bursts
 from roamcheck.checker.support.text import plural
 from roamcheck.model.network import ALL, Network, kind_of

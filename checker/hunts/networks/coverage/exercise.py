@@ -11,7 +11,6 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.networks.holding_warnings import (
     deferred_timer_warning,
     idle_history_warning,
@@ -26,6 +25,7 @@ from roamcheck.checker.core.networks.warnings import (
     unrequested_failures,
 )
 from roamcheck.checker.graphs.topology import Topology
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS, Key, shape_of
 from roamcheck.checker.hunts.networks.execution.launcher import ModelCode
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork

@@ -15,7 +15,6 @@ from typing import NoReturn
 
 import networkx as nx
 
-from roamcheck.checker.core.hooks import NetworkHooks
 from roamcheck.checker.core.loading.factories import missing_params
 from roamcheck.checker.core.loading.projects import model_errors
 from roamcheck.checker.core.networks.loading import arguments_of
@@ -24,6 +23,7 @@ from roamcheck.checker.core.system import System
 from roamcheck.checker.graphs.adjacency import Graph, literal
 from roamcheck.checker.graphs.roles import captured_parameters, named_nodes
 from roamcheck.checker.graphs.topology import Topology
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, link_list
 from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.support.text import plural

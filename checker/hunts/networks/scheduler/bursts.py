@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from itertools import cycle, islice
 
-from roamcheck.checker.core.hooks import NetworkHooks
+from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.hunts.bursts import USUAL_LIMITS, longest_burst
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS

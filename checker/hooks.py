@@ -4,7 +4,7 @@
 `NetworkHooks` is for subclasses of `Network`. A hook with an argument `plain` gets the checker's
 default there, and returns it or a replacement.
 
-This module names none of the core's types, since nearly all of the core imports it.
+This module names none of the checker's types, since the layers above it all import it.
 """
 
 from __future__ import annotations

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.result import COLUMNS, PropertyResult, Result
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
-from roamcheck.checker.core.wording.closing import outcome_lines
-from roamcheck.checker.core.wording.display import display_name
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.wording.closing import outcome_lines
+from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.questions.question import Question
 from roamcheck.checker.support.facts import detail
 from roamcheck.checker.support.interrupts import defer_interrupts
@@ -45,7 +45,7 @@ from .terminal.next_steps import (
 from .terminal.streams import print_message
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.trace import Trace
+    from roamcheck.checker.counterexamples.traces.trace import Trace
 
 Q = TypeVar("Q", bound=Question)
 DEFAULT_FOLDER = "roamcheck-traces"

@@ -16,7 +16,7 @@ LAUNCHER = "roamcheck.app.cli.launcher"
 
 def restart_for_trace(path: str) -> None:
     """Restart under the hash seed that a trace records."""
-    from roamcheck.checker.core.traces.stored.folder import read_header
+    from roamcheck.checker.counterexamples.traces.stored.folder import read_header
     from roamcheck.checker.support.storage.files import FileError, read_text
 
     with suppress(FileError):  # the command reports the error later, after checking its options

@@ -34,12 +34,12 @@ from roamcheck.checker.core.results.replay import (
 )
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import T
-from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.execution import execute_step
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
-from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node, with_times
-from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, live_node, with_times
+from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming, extended
 from roamcheck.checker.engines import auto
 from roamcheck.checker.explorer.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.outlook import Lookahead, Prospect

@@ -6,7 +6,7 @@ import webbrowser
 from collections.abc import Sequence
 from pathlib import Path
 
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.papers.presenter.trace import PubSubPresenter
 from roamcheck.checker.support.storage.files import read_text, write_text
 from roamcheck.pubsub.wording import StoryPresenter

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count, groupby, pairwise
 
-from roamcheck.checker.core.traces.links import ConnectionEnd
+from roamcheck.checker.counterexamples.traces.links import ConnectionEnd
 
 from .view import Topology, truncate
 

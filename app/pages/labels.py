@@ -7,8 +7,12 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import fields, is_dataclass
 
-from roamcheck.checker.core.presenter.export import is_plain_data
-from roamcheck.checker.core.wording.readable import has_own_repr, node_attributes, readable
+from roamcheck.checker.counterexamples.presenter.export import is_plain_data
+from roamcheck.checker.counterexamples.wording.readable import (
+    has_own_repr,
+    node_attributes,
+    readable,
+)
 from roamcheck.nodes.snapshot import Packet, Snapshot
 
 from .view import Table, truncate

@@ -3,7 +3,7 @@
 import re
 from uuid import uuid4
 
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.support.html import NO_MATH, escape
 
 from . import page

@@ -16,7 +16,7 @@ from roamcheck.checker.core.loading.watchdog import CallTimeout
 from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.nodes.errors import RoamcheckError
 
 from .condition import ConditionError

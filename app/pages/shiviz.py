@@ -11,7 +11,7 @@ import re
 from collections import defaultdict
 from urllib.parse import quote
 
-from roamcheck.checker.core.traces.fates import DELIVERED
+from roamcheck.checker.counterexamples.traces.fates import DELIVERED
 from roamcheck.checker.support.text import escape_controls
 
 from .view import TraceView

@@ -6,8 +6,8 @@ import linecache
 from dataclasses import replace
 from textwrap import dedent
 
-from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.wording.changes import SourceLine
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
+from roamcheck.checker.counterexamples.wording.changes import SourceLine
 
 from .view import Excerpt, truncate
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from roamcheck.checker.core.clues.values import contains
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import TrackedMessage
-from roamcheck.checker.core.wording.published import message_kind
+from roamcheck.checker.counterexamples.clues.values import contains
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
+from roamcheck.checker.counterexamples.wording.published import message_kind
 from roamcheck.model.interface import State
 from roamcheck.pubsub import story
 from roamcheck.pubsub.wording import is_relayed

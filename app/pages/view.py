@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import accumulate
 
-from roamcheck.checker.core.traces.links import ConnectionEnd
-from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.counterexamples.traces.links import ConnectionEnd
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.checker.verdicts.ending import Clue
 
 Table = list[tuple[str, list[str]]]  # each field's name, and a line per item in it

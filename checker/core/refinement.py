@@ -18,6 +18,7 @@ from itertools import combinations, combinations_with_replacement, product
 from math import gcd
 from typing import TYPE_CHECKING, NoReturn
 
+from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
 from roamcheck.checker.engines import auto
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.conflict import Conflict, Duration
@@ -41,7 +42,6 @@ from .networks.buildable import BuildableNetwork
 from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
 from .system import ModelBuilder
-from .traces.widened import ImpossibleTiming
 
 if TYPE_CHECKING:
     from roamcheck.checker.verdicts.conflict import Duration

@@ -35,7 +35,7 @@ from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import CodedWarning
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.trace import Presenter, Trace
+    from roamcheck.checker.counterexamples.traces.trace import Presenter, Trace
     from roamcheck.model.runtime.log import NodeConfig
     from roamcheck.nodes.guards.purity import Guards
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from operator import attrgetter
 
-from roamcheck.checker.core.traces.spaces import ReferenceSpace, StateGraph
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace, StateGraph
 from roamcheck.checker.engines.memoized.memo_tables import (
     NEVER_ENABLED,
     Case,

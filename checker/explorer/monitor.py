@@ -3,7 +3,7 @@
 Simulations and the validation of logs use this, so the execution is not stored. Only a `leads_to`
 property needs the past: it requires that whenever its premise holds, its goal holds then or later.
 For each, the monitor remembers one state whose premise still awaits the goal. The verdicts follow
-the rules of `checker/core/traces/violations.py`.
+the rules of `checker/counterexamples/traces/violations.py`.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.lassos import has_unmet_premise
-from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.counterexamples.traces.lassos import has_unmet_premise
+from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.liveness.properties import LIVENESS
 from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Counterexample
 from roamcheck.model.interface import Property, PropertyKind

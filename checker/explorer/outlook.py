@@ -1,7 +1,8 @@
 """Look ahead from a state: can a property still be violated, and can it still be satisfied?
 
 The answers are the state's *outlook*. The interactive `explore` command shows them beside each step
-that the user can take next. The bounded search itself is in `checker/core/traces/outlook.py`.
+that the user can take next. The bounded search itself is in
+`checker/counterexamples/traces/outlook.py`.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 from enum import StrEnum
 
-from roamcheck.checker.core.traces.outlook import LIVENESS_KINDS, Outlook, OutlookSearch
+from roamcheck.checker.counterexamples.traces.outlook import LIVENESS_KINDS, Outlook, OutlookSearch
 from roamcheck.checker.engines import auto
 from roamcheck.checker.verdicts.verdict import Holds, Violated
 from roamcheck.model.interface import Model, Property, State

@@ -14,8 +14,8 @@ from random import Random
 from time import monotonic
 from typing import TypeVar
 
-from roamcheck.checker.core.traces.deadlines import late_violations, undisturbed_after
-from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.counterexamples.traces.deadlines import late_violations, undisturbed_after
+from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.liveness.properties import LIVENESS
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation

@@ -21,7 +21,7 @@ from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.replay import has_real_times
 from roamcheck.checker.core.results.result import Discovery, Result
 from roamcheck.checker.core.system import ModelBuilder, System, Uses
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.engines import auto
 from roamcheck.checker.support.interrupts import defer_interrupts, is_interrupt_pending
 from roamcheck.checker.support.options import SamplingOptions

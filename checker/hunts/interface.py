@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any, Generic, NamedTuple, Self, TypeVar
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
-from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.wording.display import display_name
+from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.support.facts import Coverage, Fact
 from roamcheck.checker.support.text import plural, wrap_lines
 from roamcheck.checker.support.winding_up import confirming

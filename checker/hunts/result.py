@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.wording.display import display_heading, display_name
+from roamcheck.checker.counterexamples.wording.display import display_heading, display_name
 from roamcheck.checker.support.facts import (
     Coverage,
     Fact,

@@ -24,8 +24,8 @@ from roamcheck.checker.core.system import (
     Uses,
     json_digest,
 )
-from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.support.facts import Fact, labelled, listing
 from roamcheck.checker.support.storage.filenames import TraceFiles
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, format_error

@@ -17,9 +17,13 @@ from functools import cached_property
 from typing import Any, Final, NoReturn
 
 from roamcheck import __version__
-from roamcheck.checker.core.traces.stored.recording import RecordedHeader, RecordedStep, Recording
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.violations import is_same_violation
+from roamcheck.checker.counterexamples.traces.stored.recording import (
+    RecordedHeader,
+    RecordedStep,
+    Recording,
+)
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.violations import is_same_violation
 from roamcheck.checker.support.storage.jsonlines import content_lines, encode_line, without_comments
 from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION

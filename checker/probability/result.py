@@ -15,8 +15,8 @@ from roamcheck.checker.core.results.result import (
     property_name,
 )
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.wording.closing import closing_text
-from roamcheck.checker.core.wording.keywords import as_keywords
+from roamcheck.checker.counterexamples.wording.closing import closing_text
+from roamcheck.checker.counterexamples.wording.keywords import as_keywords
 from roamcheck.checker.support.facts import Fact, detail, labelled
 from roamcheck.checker.support.html import html_table
 from roamcheck.checker.support.text import (

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, TypeVar, cast
 
-from roamcheck.checker.core.wording.display import HasStoredNames
+from roamcheck.checker.counterexamples.wording.display import HasStoredNames
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import ModelError
 

@@ -2,7 +2,7 @@
 
 The block gives the verdict, its cause, its limits and the command to run next. It comes last
 because a terminal shows the end of the output. Each kind of result supplies an `Ending`, and
-`checker/core/wording/closing.py` lays that out for commands, pytest and Python.
+`checker/counterexamples/wording/closing.py` lays that out for commands, pytest and Python.
 """
 
 from __future__ import annotations

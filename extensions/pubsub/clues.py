@@ -1,7 +1,7 @@
 """Help to explain why a subscriber missed an event in a publish/subscribe counterexample.
 
-The general code in `checker/core/clues/` follows the event through the trace. This file tells it
-which nodes may hold the event, and how many hops each is from the subscriber.
+The general code in `checker/counterexamples/clues/` follows the event through the trace. This file
+tells it which nodes may hold the event, and how many hops each is from the subscriber.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from functools import cached_property
 from math import inf
 
-from roamcheck.checker.core.clues.investigation import Investigation, Subject
-from roamcheck.checker.core.clues.values import Path, contains
-from roamcheck.checker.core.traces.fates import DELIVERED
-from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.counterexamples.clues.investigation import Investigation, Subject
+from roamcheck.checker.counterexamples.clues.values import Path, contains
+from roamcheck.checker.counterexamples.traces.fates import DELIVERED
+from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.checker.hooks import NetworkHooks
 
 from .environment import World

@@ -12,12 +12,12 @@ from itertools import zip_longest
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.clues.fates import Fate, event_fates
-from roamcheck.checker.core.clues.investigation import Subject
-from roamcheck.checker.core.traces.call_tables import notes
-from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.story import MoveSentence, paragraph
-from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
+from roamcheck.checker.counterexamples.clues.fates import Fate, event_fates
+from roamcheck.checker.counterexamples.clues.investigation import Subject
+from roamcheck.checker.counterexamples.traces.call_tables import notes
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.story import MoveSentence, paragraph
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.text import text_width
 from roamcheck.model.compiler.moves import MOVE_SUFFIX

@@ -12,14 +12,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.clues.investigation import Investigation, Subject
 from roamcheck.checker.core.networks.assumptions import assumed
-from roamcheck.checker.core.presenter.losses import Loss
-from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.traces import fates
-from roamcheck.checker.core.traces.trace import Trace, TraceStep, live_node
-from roamcheck.checker.core.traces.tracking import TrackedMessage
-from roamcheck.checker.core.wording.changes import SlotChange, SourceLine
+from roamcheck.checker.counterexamples.clues.investigation import Investigation, Subject
+from roamcheck.checker.counterexamples.presenter.losses import Loss
+from roamcheck.checker.counterexamples.presenter.presenter import NodePresenter
+from roamcheck.checker.counterexamples.traces import fates
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, live_node
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
+from roamcheck.checker.counterexamples.wording.changes import SlotChange, SourceLine
 from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.support.text import plural, wrap_lines
 from roamcheck.model.interface import Value

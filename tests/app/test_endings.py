@@ -8,8 +8,8 @@ import pytest
 
 from roamcheck import check
 from roamcheck.app.cli.reporter import Reporter
-from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, height
-from roamcheck.checker.core.wording.keywords import VALUE_FLAGS, as_keywords
+from roamcheck.checker.counterexamples.wording.closing import SCREEN_ROWS, closing_lines, height
+from roamcheck.checker.counterexamples.wording.keywords import VALUE_FLAGS, as_keywords
 from roamcheck.checker.questions.entries import FIXTURE
 from roamcheck.checker.support.facts import Coverage, Fact, as_fact
 from roamcheck.checker.verdicts.ending import Command, Ending, Word

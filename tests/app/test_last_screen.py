@@ -3,7 +3,12 @@
 import pytest
 
 from roamcheck import Inject, Network, Node, check, simulate
-from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, closing_text, height
+from roamcheck.checker.counterexamples.wording.closing import (
+    SCREEN_ROWS,
+    closing_lines,
+    closing_text,
+    height,
+)
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.ending import Ending, Word
 from support.endings import closing, flat

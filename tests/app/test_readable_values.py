@@ -9,9 +9,9 @@ import pytest
 
 from roamcheck import Inject, Network, Node, check
 from roamcheck.app.pages.network_presenter import change_lines, describe_outcome
-from roamcheck.checker.core.presenter import export
-from roamcheck.checker.core.traces.conclusion import conclusion, violation_line
-from roamcheck.checker.core.wording import readable
+from roamcheck.checker.counterexamples.presenter import export
+from roamcheck.checker.counterexamples.traces.conclusion import conclusion, violation_line
+from roamcheck.checker.counterexamples.wording import readable
 
 
 def without_lines(text):

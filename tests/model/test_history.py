@@ -22,7 +22,7 @@ from roamcheck import (
     linearizable,
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.traces.conclusion import conclusion
+from roamcheck.checker.counterexamples.traces.conclusion import conclusion
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.partial_order.attempt import stubborn_sets
 from roamcheck.checker.engines.memoized.partial_order.reduced_search import search_to_fixed_point

@@ -6,7 +6,7 @@ import pytest
 from classes import paxos, raft
 
 from roamcheck import ALL, Harness, check, load, replay
-from roamcheck.checker.core.traces.conclusion import conclusion
+from roamcheck.checker.counterexamples.traces.conclusion import conclusion
 from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[2] / "examples"

@@ -12,7 +12,7 @@ from itertools import accumulate
 from random import Random
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.hunts.networks.counterexamples.translation import compiled_labels, labels_of
 from roamcheck.checker.hunts.networks.pauses import long_exchange
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER

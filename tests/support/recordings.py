@@ -1,7 +1,7 @@
 """Replay a scenario's trace that is not in a file."""
 
 from roamcheck.checker.core.results.recorded import replay_recording
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.trace_format import ScenarioRecording
 

@@ -16,7 +16,7 @@ from roamcheck.app.cli.options.common import refuse
 from roamcheck.app.cli.reporter import Reporter, SavedTrace, save_traces
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import replay_command
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.hunts.interface import F, FindingFiles
 from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.support.facts import Fact

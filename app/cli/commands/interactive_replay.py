@@ -22,11 +22,15 @@ from roamcheck.checker.core.results.replay import (
     why_disabled,
 )
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.conclusion import displayed_violation
-from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.checker.core.traces.execution import execute_step
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.widened import ImpossibleTiming, extended, in_real_time
+from roamcheck.checker.counterexamples.traces.conclusion import displayed_violation
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.widened import (
+    ImpossibleTiming,
+    extended,
+    in_real_time,
+)
 from roamcheck.checker.verdicts.conflict import Conflict
 from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.interface import Model, State, Step

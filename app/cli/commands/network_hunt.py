@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from roamcheck.app.cli.reporter import trace_stem
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.hunts.interface import FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.findings import GraphFinding

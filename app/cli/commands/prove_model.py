@@ -14,7 +14,7 @@ from roamcheck.checker.core.loading.factories import as_params, builds_network, 
 from roamcheck.checker.core.loading.projects import FILE_TARGET, model_errors
 from roamcheck.checker.core.networks.loading import locate
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.support.output import HandlerOutput

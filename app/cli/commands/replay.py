@@ -23,14 +23,14 @@ from roamcheck.app.cli.restart import restart_for_trace
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker import recordings
 from roamcheck.checker.core.networks.recordings import system_for_network_trace
-from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.schedule import CAVEAT, ScheduleResult, Status, replay_schedule
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.stored import network_reader
-from roamcheck.checker.core.traces.stored.folder import read_header
-from roamcheck.checker.core.traces.stored.recording import Recording
-from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.wording.display import display_heading, display_violation
+from roamcheck.checker.counterexamples.presenter import export
+from roamcheck.checker.counterexamples.traces.stored import network_reader
+from roamcheck.checker.counterexamples.traces.stored.folder import read_header
+from roamcheck.checker.counterexamples.traces.stored.recording import Recording
+from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.wording.display import display_heading, display_violation
 from roamcheck.checker.support.breakpoints import SkippedBreakpoints, skipping_breakpoints
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.storage.files import FileError, read_text

@@ -28,7 +28,7 @@ from roamcheck.app.simulation import (
     SimulationResult,
     simulate_system,
 )
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.questions.question import OfModel
 from roamcheck.checker.support.storage.files import require_writable_folder

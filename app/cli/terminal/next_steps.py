@@ -23,7 +23,7 @@ from roamcheck.checker.verdicts.gate import OR_ACCEPT
 from . import report
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.trace import TraceSource
+    from roamcheck.checker.counterexamples.traces.trace import TraceSource
 
 
 def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Command:

@@ -15,7 +15,7 @@ from time import monotonic
 
 import click
 
-from roamcheck.checker.core.wording.closing import closing_lines
+from roamcheck.checker.counterexamples.wording.closing import closing_lines
 from roamcheck.checker.support.storage.files import require_writable_file, write_text
 from roamcheck.checker.support.storage.jsonlines import encode_line
 from roamcheck.checker.support.system_memory import resident
@@ -276,7 +276,8 @@ def prose(text: str) -> None:
 
 def print_trace(text: str) -> None:
     """Print a trace's text with wrapped lines, and colour the step that is marked as critical."""
-    from roamcheck.checker.core.traces.marks import CRITICAL  # a passing run skips this import
+    # a passing run skips this import
+    from roamcheck.checker.counterexamples.traces.marks import CRITICAL
 
     for line in wrap_lines(text.split("\n")):
         print(paint(line, "bold red") if line.startswith(CRITICAL) else line)

@@ -17,7 +17,7 @@ from roamcheck.app.pages import page
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.view import TraceView
 from roamcheck.checker import recordings
-from roamcheck.checker.core.traces.stored import network_reader
+from roamcheck.checker.counterexamples.traces.stored import network_reader
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.coverage.instrumentation import source, tags
 from roamcheck.checker.papers.coverage.line_tags import (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report import scopes

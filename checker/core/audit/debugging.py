@@ -24,7 +24,7 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.loading.watchdog import untimed_calls
 from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.system import ModelBuilder, System
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.support.breakpoints import SkippedBreakpoints, debugger_name
 from roamcheck.checker.support.output import HandlerOutput, output_shown
 from roamcheck.checker.support.text import escape_controls

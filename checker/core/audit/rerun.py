@@ -16,7 +16,7 @@ from typing import Any, cast
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.text import escape_controls

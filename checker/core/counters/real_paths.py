@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
-from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed
 from roamcheck.model.compiler.steps import action_of
 from roamcheck.model.interface import Disabled, Model, Property, State, StepKey, fire

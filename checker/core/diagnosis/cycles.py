@@ -21,11 +21,11 @@ from random import Random
 from time import thread_time
 from typing import Any
 
-from roamcheck.checker.core.presenter.presenter import NodePresenter, presenter_class
 from roamcheck.checker.core.results.replay import Execution
-from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.execution import execute_step
-from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.counterexamples.presenter.presenter import NodePresenter, presenter_class
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables, Row
 from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.verdicts.diagnosis import Diagnosis, GrowingCycle

@@ -15,7 +15,7 @@ from roamcheck.checker.core.counters.twin import network_with_numbers
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace
-from roamcheck.checker.core.traces.widened import ImpossibleTiming
+from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
 from roamcheck.checker.verdicts.conflict import Conflict
 from roamcheck.checker.verdicts.diagnosis import Diagnosis, GrowingCycle
 from roamcheck.model.interface import Model

@@ -15,10 +15,10 @@ from collections.abc import Callable, Iterator, Sequence, Sized
 from enum import Enum
 from typing import Any
 
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import live_node
-from roamcheck.checker.core.wording.display import display_slot
-from roamcheck.checker.core.wording.paths import prefixes
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.trace import live_node
+from roamcheck.checker.counterexamples.wording.display import display_slot
+from roamcheck.checker.counterexamples.wording.paths import prefixes
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.layout import slot_runtime, state_runtime
 from roamcheck.model.interface import Model, Slot, State

@@ -11,8 +11,8 @@ from roamcheck.checker.core.loading.factories import stored_params
 from roamcheck.checker.core.loading.projects import FILE_TARGET
 from roamcheck.checker.core.results.recorded import replay_recording, starts_in
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.stored import network_reader
-from roamcheck.checker.core.traces.stored.recording import Recording
+from roamcheck.checker.counterexamples.traces.stored import network_reader
+from roamcheck.checker.counterexamples.traces.stored.recording import Recording
 from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale

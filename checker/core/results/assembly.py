@@ -100,7 +100,7 @@ def make_result(
         trace = None
         path = path_of(verdict)
         if path is not None or isinstance(verdict, Suspected):  # otherwise no trace code is loaded
-            from roamcheck.checker.core.traces.widened import ImpossibleTiming
+            from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
 
             from .replay import Execution, build_trace
         if isinstance(verdict, Suspected) and model is not None:

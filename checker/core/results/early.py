@@ -20,7 +20,7 @@ from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.support.records import record
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.trace import Trace
+    from roamcheck.checker.counterexamples.traces.trace import Trace
 
 # Violations are announced only after this much CPU time or wall time, so a quick search prints only
 # its final report. CPU time is independent of the machine's load. Wall time covers a search that

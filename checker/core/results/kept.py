@@ -18,7 +18,7 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.trace import TraceSource
+    from roamcheck.checker.counterexamples.traces.trace import TraceSource
 
 
 @never_forced()

@@ -11,10 +11,10 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 
-from roamcheck.checker.core.traces.countdowns import layout_of, without_countdowns
-from roamcheck.checker.core.traces.elapsed import is_tick, tick_seconds
-from roamcheck.checker.core.traces.execution import execute_step
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.countdowns import layout_of, without_countdowns
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick, tick_seconds
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.compiler.durations import MICROSECONDS, model_tick
 from roamcheck.model.compiler.faults.ticks import Scale, scale_of

@@ -14,12 +14,12 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.execution import execute_step
-from roamcheck.checker.core.traces.lassos import is_recurrent
-from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
-from roamcheck.checker.core.traces.trace import Presenter, Trace, TraceStep, with_times
-from roamcheck.checker.core.traces.widened import in_real_time
-from roamcheck.checker.core.wording.display import display_violation
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.lassos import is_recurrent
+from roamcheck.checker.counterexamples.traces.stored.recording import RecordedStep, Recording
+from roamcheck.checker.counterexamples.traces.trace import Presenter, Trace, TraceStep, with_times
+from roamcheck.checker.counterexamples.traces.widened import in_real_time
+from roamcheck.checker.counterexamples.wording.display import display_violation
 from roamcheck.checker.support.options import NUMBERED_STEPS
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.interface import Disabled, Model, State

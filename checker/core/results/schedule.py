@@ -21,14 +21,14 @@ from heapq import heappop, heappush
 from typing import Any
 
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.elapsed import tick_seconds
-from roamcheck.checker.core.traces.lassos import is_recurrent, why_unfair
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
-from roamcheck.checker.core.traces.stored.recording import RecordedStep, Recording
-from roamcheck.checker.core.traces.trace import Trace
-from roamcheck.checker.core.traces.violations import find_violations
-from roamcheck.checker.core.traces.widened import ImpossibleTiming
-from roamcheck.checker.core.wording.display import LATENESS, display_name
+from roamcheck.checker.counterexamples.traces.elapsed import tick_seconds
+from roamcheck.checker.counterexamples.traces.lassos import is_recurrent, why_unfair
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.stored.recording import RecordedStep, Recording
+from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.violations import find_violations
+from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
+from roamcheck.checker.counterexamples.wording.display import LATENESS, display_name
 from roamcheck.checker.engines.liveness.sccs import cyclic_sccs
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize

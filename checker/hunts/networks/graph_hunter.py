@@ -17,7 +17,7 @@ from random import Random
 from typing import Any, TypeAlias, TypeVar
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.graphs.drawing import MAX_NODES
 from roamcheck.checker.hunts.bursts import is_bursty
 from roamcheck.checker.hunts.interface import SeedHunter

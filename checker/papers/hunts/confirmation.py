@@ -14,8 +14,8 @@ from dataclasses import replace
 from random import Random
 from typing import Literal
 
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
-from roamcheck.checker.core.traces.violations import find_violations
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.explorer import sampler
 from roamcheck.checker.explorer.lazy_graph import LazyGraph

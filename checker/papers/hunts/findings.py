@@ -16,7 +16,7 @@ from typing import Any
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.system import ModelBuilder
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.hunts.interface import Finding, FindingFiles, SeedHunter, SiftedRun
 from roamcheck.checker.hunts.long_bursts import LENGTH, Threshold, find_threshold
 from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished

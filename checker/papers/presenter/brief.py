@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from roamcheck.checker.core.traces.conclusion import conclusion
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.counterexamples.traces.conclusion import conclusion
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.support.text import text_width, wrap_lines
 from roamcheck.checker.verdicts.failures import INDENT

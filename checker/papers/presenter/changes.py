@@ -11,8 +11,12 @@ from enum import Enum, auto
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.wording.changes import SlotChange, display_value, queue_update
-from roamcheck.checker.core.wording.published import message_kind
+from roamcheck.checker.counterexamples.wording.changes import (
+    SlotChange,
+    display_value,
+    queue_update,
+)
+from roamcheck.checker.counterexamples.wording.published import message_kind
 from roamcheck.model.interface import Model, State, Value
 from roamcheck.model.papers.budget import JOIN_OF, ScenarioBudget
 from roamcheck.model.papers.heartbeats import HeartbeatOverlay

@@ -16,13 +16,13 @@ from pathlib import PurePath
 from types import FrameType
 from typing import Any
 
-from roamcheck.checker.core.clues.fates import End, Fate, event_fates
-from roamcheck.checker.core.clues.investigation import Investigation, Subject
-from roamcheck.checker.core.clues.recording import Recorder, Statement, StepRecord
-from roamcheck.checker.core.clues.values import Path, brief, contains, shortened
-from roamcheck.checker.core.traces.fates import DELIVERED
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.counterexamples.clues.fates import End, Fate, event_fates
+from roamcheck.checker.counterexamples.clues.investigation import Investigation, Subject
+from roamcheck.checker.counterexamples.clues.recording import Recorder, Statement, StepRecord
+from roamcheck.checker.counterexamples.clues.values import Path, brief, contains, shortened
+from roamcheck.checker.counterexamples.traces.fates import DELIVERED
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.coverage.instrumentation import SHORT_NAMES
 from roamcheck.checker.papers.coverage.line_tags import cited_lines, describe

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any, get_args, get_origin, get_type_hints
 
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.spec.declared import Use
 from roamcheck.spec.fields import field_hints

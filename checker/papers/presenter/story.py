@@ -10,8 +10,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from roamcheck.checker.core.traces.story import MoveSentence, paragraph
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.story import MoveSentence, paragraph
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.spec.messages import BrokerId

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.engines import auto
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.system import ScenarioSystem

@@ -19,8 +19,8 @@ from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder
-from roamcheck.checker.core.traces.execution import execute_step
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import STORED_NAME

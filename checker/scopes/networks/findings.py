@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.wording.display import display_name
+from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.hunts.interface import Failure, FindingFiles
 from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
 from roamcheck.checker.hunts.networks.findings import (

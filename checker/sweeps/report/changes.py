@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.traces.news import grouped
+from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.nodes.errors import RoamcheckError

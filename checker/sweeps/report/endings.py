@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Sequence
 from operator import itemgetter
 
-from roamcheck.checker.core.traces.news import grouped
+from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.sweeps.plans.hunts.bases import original_number
 from roamcheck.checker.sweeps.plans.hunts.workloads import curve_of, varied, workload_words
 from roamcheck.checker.sweeps.schema import Row

@@ -10,7 +10,7 @@ from collections import Counter
 from itertools import chain
 from math import ceil, floor, log10
 
-from roamcheck.checker.core.traces.news import grouped
+from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.papers.enumeration.space import protocol_move
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.schema import Row

@@ -9,8 +9,8 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from roamcheck.checker.core.wording.closing import LABEL_WIDTH
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.counterexamples.wording.closing import LABEL_WIDTH
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.papers.presenter.labels import IN_FLIGHT, NOTICES
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import ITEM

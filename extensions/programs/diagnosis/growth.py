@@ -43,7 +43,7 @@ from roamcheck.checker.core.diagnosis.growth import (
 from roamcheck.checker.core.diagnosis.sizes import MIN_FACTOR
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.verdicts.diagnosis import GrowingCycle
 from roamcheck.model.classes.table import LocalState, LocalStateTable
 from roamcheck.model.interface import Model

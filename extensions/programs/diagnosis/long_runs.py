@@ -23,7 +23,7 @@ from typing import Any, cast
 
 from roamcheck.checker.core.diagnosis.deadline import Deadline
 from roamcheck.checker.core.diagnosis.sizes import fault_of
-from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.model.classes.table import LocalState
 from roamcheck.model.interface import Disabled, Model, Step, fire
 from roamcheck.programs.live.ending import QUIET

@@ -18,7 +18,7 @@ from operator import is_
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
-from roamcheck.checker.core.traces.elapsed import seconds_taken
+from roamcheck.checker.counterexamples.traces.elapsed import seconds_taken
 from roamcheck.model.classes.calls import Script
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.channels import payload

@@ -16,7 +16,7 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
-from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.explorer.known_steps import Taken
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.compiler.durations import MICROSECONDS

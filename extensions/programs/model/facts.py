@@ -18,7 +18,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.assumptions import assumed as network_assumptions
 from roamcheck.checker.core.networks.system import NetworkSystem, RuntimeFacts
-from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
 from roamcheck.checker.support.facts import Fact, labelled
 from roamcheck.checker.support.hash_seed import RANDOM, hash_seed
 from roamcheck.checker.support.text import ITEM

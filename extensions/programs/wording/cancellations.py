@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.wording.line_watch import address
+from roamcheck.checker.counterexamples.wording.line_watch import address
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.programs.runtime.describe import Witness, timer_name
 from roamcheck.programs.runtime.frames import line_of, place_in, running_frames

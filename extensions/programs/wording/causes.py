@@ -21,8 +21,13 @@ from traceback import walk_tb
 from types import FrameType, ModuleType, TracebackType
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.wording.changes import SourceLine
-from roamcheck.checker.core.wording.line_watch import LineWatch, address, is_container, line_of
+from roamcheck.checker.counterexamples.wording.changes import SourceLine
+from roamcheck.checker.counterexamples.wording.line_watch import (
+    LineWatch,
+    address,
+    is_container,
+    line_of,
+)
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.support.overriding import override

@@ -18,13 +18,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
-from roamcheck.checker.core.presenter.tcp_text import connection_suffix, step_end
-from roamcheck.checker.core.traces.fates import DELIVERED
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.printing import Fold
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import TrackedMessage, track_messages
-from roamcheck.checker.core.wording.changes import SourceLine
+from roamcheck.checker.counterexamples.presenter.tcp_text import connection_suffix, step_end
+from roamcheck.checker.counterexamples.traces.fates import DELIVERED
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.printing import Fold
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage, track_messages
+from roamcheck.checker.counterexamples.wording.changes import SourceLine
 from roamcheck.checker.verdicts.failures import INDENT
 
 from .folding import kept_steps, library_moves

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from roamcheck.checker.core.presenter.choices import initial_choices
-from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.core.traces.fates import DELIVERIES
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.presenter.choices import initial_choices
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds, is_tick
+from roamcheck.checker.counterexamples.traces.fates import DELIVERIES
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, DeviationText, Postponed
 from roamcheck.programs.runtime.describe import timer_name
 from roamcheck.programs.timing import JOB, RESUMING

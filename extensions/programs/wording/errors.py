@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import original, tested_frames
 from roamcheck.nodes.errors import HandlerError

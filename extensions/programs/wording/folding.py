@@ -11,14 +11,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import Any
 
-from roamcheck.checker.core.presenter.fault_text import message_changes
-from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.traces.fates import DELIVERIES, unsent_messages
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.printing import Fold
-from roamcheck.checker.core.traces.queue_changes import queue_changes
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.counterexamples.presenter.fault_text import message_changes
+from roamcheck.checker.counterexamples.presenter.presenter import NodePresenter
+from roamcheck.checker.counterexamples.traces.fates import DELIVERIES, unsent_messages
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.printing import Fold
+from roamcheck.checker.counterexamples.traces.queue_changes import queue_changes
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
 from roamcheck.programs.runtime.describe import Scene

@@ -8,8 +8,8 @@ from __future__ import annotations
 from traceback import walk_tb
 from weakref import WeakKeyDictionary
 
-from roamcheck.checker.core.traces.trace import TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
+from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.checker.verdicts.failures import Cause, original, summarize
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.outcomes import HandlerCall

@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import groupby
 
-from roamcheck.checker.core.presenter.tcp_text import step_end
-from roamcheck.checker.core.traces.elapsed import format_seconds, is_tick
-from roamcheck.checker.core.traces.printing import Fold
-from roamcheck.checker.core.traces.trace import Trace, TraceStep, numbers_of
-from roamcheck.checker.core.wording.changes import slot_differences
+from roamcheck.checker.counterexamples.presenter.tcp_text import step_end
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds, is_tick
+from roamcheck.checker.counterexamples.traces.printing import Fold
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, numbers_of
+from roamcheck.checker.counterexamples.wording.changes import slot_differences
 from roamcheck.checker.support.text import plural
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity

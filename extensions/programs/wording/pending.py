@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import TraceStep
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
 from roamcheck.programs.segments import ANSWERS, Post, Segment

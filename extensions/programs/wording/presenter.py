@@ -21,19 +21,19 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.core.presenter.dial_text import dial_phrases
-from roamcheck.checker.core.presenter.fault_text import cut_phrases
-from roamcheck.checker.core.presenter.presenter import NodePresenter
-from roamcheck.checker.core.presenter.slot_text import node_lines
-from roamcheck.checker.core.presenter.tcp_text import LinkLine, step_end
-from roamcheck.checker.core.traces.conclusion import joined
-from roamcheck.checker.core.traces.connection_events import End
-from roamcheck.checker.core.traces.connection_names import ConnectionNames
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.printing import UNFOLDING, Fold, note_lines
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import NodeWording, SlotChange, SourceLine
-from roamcheck.checker.core.wording.object_diff import diff_objects
+from roamcheck.checker.counterexamples.presenter.dial_text import dial_phrases
+from roamcheck.checker.counterexamples.presenter.fault_text import cut_phrases
+from roamcheck.checker.counterexamples.presenter.presenter import NodePresenter
+from roamcheck.checker.counterexamples.presenter.slot_text import node_lines
+from roamcheck.checker.counterexamples.presenter.tcp_text import LinkLine, step_end
+from roamcheck.checker.counterexamples.traces.conclusion import joined
+from roamcheck.checker.counterexamples.traces.connection_events import End
+from roamcheck.checker.counterexamples.traces.connection_names import ConnectionNames
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.printing import UNFOLDING, Fold, note_lines
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.wording.changes import NodeWording, SlotChange, SourceLine
+from roamcheck.checker.counterexamples.wording.object_diff import diff_objects
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.text import escape_controls
 from roamcheck.checker.verdicts.deviation import DeviationText
@@ -72,7 +72,7 @@ from .steps import (
 )
 
 if TYPE_CHECKING:
-    from roamcheck.checker.core.traces.tracking import Decoded
+    from roamcheck.checker.counterexamples.traces.tracking import Decoded
 
     from .protocols.transcript import Transcript
 

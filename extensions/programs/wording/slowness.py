@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from math import inf
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.links import LinkSlots
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.programs.runtime.describe import Timer, timer_name
 from roamcheck.programs.segments import Post
 from roamcheck.programs.timing import CLOCK, LONG_DELAYS, PATIENT_CLOCK

@@ -20,11 +20,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from roamcheck.checker.core.presenter.presenter import EVENTS
-from roamcheck.checker.core.traces.step_calls import handler_calls, sent_by
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.wording.changes import SlotChange
-from roamcheck.checker.core.wording.paths import PathText
+from roamcheck.checker.counterexamples.presenter.presenter import EVENTS
+from roamcheck.checker.counterexamples.traces.step_calls import handler_calls, sent_by
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.wording.changes import SlotChange
+from roamcheck.checker.counterexamples.wording.paths import PathText
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model, State, Value

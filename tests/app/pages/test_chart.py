@@ -11,7 +11,7 @@ from roamcheck.app.pages.chart import Box, Chart, fit_chart, text_width
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.labels import message_labels
 from roamcheck.app.pages.view import INITIAL_ROW, Row, folded_view
-from roamcheck.checker.core.presenter.export import step_records
+from roamcheck.checker.counterexamples.presenter.export import step_records
 from support.deviating import deviating_trace
 
 

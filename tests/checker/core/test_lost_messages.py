@@ -6,8 +6,8 @@ import pytest
 
 from roamcheck import IN_RANGE, Crash, Inject, LinkDown, LinkUp, Network, Node, check
 from roamcheck.app.pages.notebook import trace_html
-from roamcheck.checker.core.presenter.export import mermaid, step_records
-from roamcheck.checker.core.traces.fates import CUT_OFF, DROPPED, LOST, RETURNED
+from roamcheck.checker.counterexamples.presenter.export import mermaid, step_records
+from roamcheck.checker.counterexamples.traces.fates import CUT_OFF, DROPPED, LOST, RETURNED
 
 
 class Gateway(Node):

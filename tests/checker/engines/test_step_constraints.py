@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.core.traces.lassos import why_unfair
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.lassos import why_unfair
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.compiled import memory, workers

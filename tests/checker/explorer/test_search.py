@@ -22,7 +22,7 @@ from roamcheck import Network, Node, load, search
 from roamcheck.app.cli.commands.hunt import progress_text
 from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.engines import reference
 from roamcheck.checker.explorer import hypothesis_guide, plans, random_walks
 from roamcheck.checker.explorer.lazy_graph import LazyGraph

@@ -8,8 +8,8 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.pages.export import view_of
-from roamcheck.checker.core.traces.conclusion import conclusion, violation_line
-from roamcheck.checker.core.traces.printing import rows
+from roamcheck.checker.counterexamples.traces.conclusion import conclusion, violation_line
+from roamcheck.checker.counterexamples.traces.printing import rows
 from roamcheck.checker.papers.presenter.brief import TOPICS
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.nodes.violation import Violation

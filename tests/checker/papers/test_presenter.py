@@ -11,7 +11,7 @@ import pytest
 
 from roamcheck import check, load, replay
 from roamcheck.app.cli.commands.interactive_replay import Session
-from roamcheck.checker.core.presenter import export
+from roamcheck.checker.counterexamples.presenter import export
 from roamcheck.checker.papers.config import KNOWN_READINGS
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.checker.papers.scenario_files import bundled_scenarios

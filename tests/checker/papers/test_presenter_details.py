@@ -7,7 +7,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from roamcheck import replay
-from roamcheck.checker.core.traces.fates import DELIVERED, DROPPED
+from roamcheck.checker.counterexamples.traces.fates import DELIVERED, DROPPED
 from roamcheck.checker.papers.presenter.explanations import explain_violation
 from roamcheck.checker.papers.presenter.trace import config_of, track_heartbeats
 from roamcheck.spec.heartbeats import Heartbeat

@@ -88,7 +88,7 @@ def test_moves_and_faults_are_told_in_their_order(name, moves):
 
 
 def test_a_long_story_counts_its_first_moves(lost_event, monkeypatch):
-    monkeypatch.setattr("roamcheck.checker.core.traces.story.MAX_SENTENCES", 1)
+    monkeypatch.setattr("roamcheck.checker.counterexamples.traces.story.MAX_SENTENCES", 1)
     assert story(lost_event)[0] == (
         "First come 2 moves, publications or faults. Publisher p3 publishes e1 at b3 (step 13)."
     )

@@ -3,7 +3,8 @@
 An *outcome* is the programs' logs when the network is quiescent. Both searches are watched through
 a property alone, so the test shares no code with either.
 
-`pytest -m "" -rP tests/extensions/programs/test_deviation_outcomes.py` prints the level that each case needs.
+`pytest -m "" -rP tests/extensions/programs/test_deviation_outcomes.py` prints the level that each
+case needs.
 """
 
 from itertools import product

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from roamcheck import Network, Program, check, replay
-from roamcheck.checker.core.traces.stored import network_format
+from roamcheck.checker.counterexamples.traces.stored import network_format
 
 LIBRARY = """
 class Early(Exception): pass

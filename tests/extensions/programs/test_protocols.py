@@ -12,8 +12,8 @@ import pytest
 
 from roamcheck import Network, Program, check, replay
 from roamcheck.app.pages import export as pages
-from roamcheck.checker.core.presenter import export
-from roamcheck.checker.core.traces.tracking import TrackedMessage
+from roamcheck.checker.counterexamples.presenter import export
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.programs.segments import Segment
 from roamcheck.programs.wording.protocols.transcript import Transcript
 from support.fault_traces import scripted

@@ -11,8 +11,8 @@ import pytest
 
 from roamcheck import Network, Node, Program, check
 from roamcheck.checker.core.audit.rerun import output_of
-from roamcheck.checker.core.traces.conclusion import violation_line
-from roamcheck.checker.core.wording import line_watch
+from roamcheck.checker.counterexamples.traces.conclusion import violation_line
+from roamcheck.checker.counterexamples.wording import line_watch
 from roamcheck.programs.live.ending import EXECUTION, SETTLING
 from support.commands import roamcheck
 

@@ -17,8 +17,8 @@ import pytest
 from roamcheck import Network, Program, check, replay
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
-from roamcheck.checker.core.presenter import export
 from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.counterexamples.presenter import export
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.programs.model.facts import ProgramFacts
 from roamcheck.programs.model.nodes import ProgramNodes

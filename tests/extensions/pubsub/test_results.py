@@ -3,7 +3,7 @@
 import re
 
 from roamcheck import check, hunt, pubsub
-from roamcheck.checker.core.traces.conclusion import displayed_violation
+from roamcheck.checker.counterexamples.traces.conclusion import displayed_violation
 
 TRIANGLE = {"x": ["y", "z"], "y": ["z"], "z": []}
 SMALL = {"moves": 0, "events": 1, "topics": "a"}

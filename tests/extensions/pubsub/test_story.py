@@ -7,9 +7,9 @@ import pytest
 from roamcheck import check, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.sweeps.topology import topology_strip
-from roamcheck.checker.core.clues import fates
-from roamcheck.checker.core.clues.investigation import Subject
-from roamcheck.checker.core.presenter.export import format_step, mermaid
+from roamcheck.checker.counterexamples.clues import fates
+from roamcheck.checker.counterexamples.clues.investigation import Subject
+from roamcheck.checker.counterexamples.presenter.export import format_step, mermaid
 from roamcheck.checker.hunts.networks.findings import moves_of
 from roamcheck.pubsub.story import EventInvestigation
 from support.commands import roamcheck as run

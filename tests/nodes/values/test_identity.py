@@ -23,7 +23,7 @@ from hypothesis import strategies as st
 
 import roamcheck
 from roamcheck import ALL, Change, Network, Note, Tell
-from roamcheck.checker.core.traces.stored import network_format, network_reader
+from roamcheck.checker.counterexamples.traces.stored import network_format, network_reader
 from roamcheck.checker.distributed_search.codec import ValueCodec
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.values.identity import (

@@ -12,7 +12,7 @@ from roamcheck.app import api
 from roamcheck.app.cli.options.common import to_config
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import given_words
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.explorer import search
 from roamcheck.checker.papers.config import split_protocol
 from roamcheck.checker.papers.enumeration.space import EnumerationBounds, ScenarioSize

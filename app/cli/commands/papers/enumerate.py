@@ -23,8 +23,8 @@ from roamcheck.app.cli.reporter import save_traces, trace_folder
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import details_command, given_words, replay_command
 from roamcheck.checker.core.check import check_system
-from roamcheck.checker.core.traces.conclusion import violation_line
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.conclusion import violation_line
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.papers.enumeration.space import (
     DEFAULT_KINDS,
     KINDS,
@@ -55,7 +55,7 @@ from roamcheck.spec.properties import is_required
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.system import System
-    from roamcheck.checker.core.traces.trace import Trace
+    from roamcheck.checker.counterexamples.traces.trace import Trace
     from roamcheck.checker.papers.causes import Cause
     from roamcheck.checker.papers.enumeration.batch import BatchSummary, ScenarioResult
     from roamcheck.model.papers.scenario import Scenario

@@ -11,7 +11,7 @@ from roamcheck.app.cli.options.common import refuse, to_config
 from roamcheck.app.cli.reporter import Reporter, trace_folder
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import again, replay_command
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.papers.provenance import other_protocol
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.papers.system import ScenarioSystem

@@ -9,7 +9,7 @@ from roamcheck.app.cli.options.sweeps import report_command
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.pages.exhibits import listed_files
 from roamcheck.app.pages.figures import draw_sweep_figures
-from roamcheck.checker.core.wording.closing import outcome_lines
+from roamcheck.checker.counterexamples.wording.closing import outcome_lines
 from roamcheck.checker.questions.sweeps import NO_VERDICT
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.storage.files import write_text

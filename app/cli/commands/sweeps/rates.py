@@ -6,7 +6,12 @@ The table is the hunt's main result, so it must share the terminal's last screen
 from __future__ import annotations
 
 from roamcheck.app.cli.terminal import report
-from roamcheck.checker.core.wording.closing import SCREEN_ROWS, closing_lines, height, outcome_lines
+from roamcheck.checker.counterexamples.wording.closing import (
+    SCREEN_ROWS,
+    closing_lines,
+    height,
+    outcome_lines,
+)
 from roamcheck.checker.support.facts import as_fact
 from roamcheck.checker.support.text import escape_controls, wrap_words
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied

@@ -25,7 +25,7 @@ from roamcheck.app.pages.figures import draw_sweep_figures
 from roamcheck.app.sweep_setup import local_folder, require_extra
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.core.networks.loading import split_target
-from roamcheck.checker.core.wording.display import display_text
+from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.interrupts import defer_interrupts

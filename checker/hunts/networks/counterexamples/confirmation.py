@@ -16,11 +16,11 @@ from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.replay import Execution, build_trace, with_violation
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder
-from roamcheck.checker.core.traces.deadlines import is_disturbance
-from roamcheck.checker.core.traces.elapsed import format_seconds
-from roamcheck.checker.core.traces.lassos import has_unmet_premise
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.deadlines import is_disturbance
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
+from roamcheck.checker.counterexamples.traces.lassos import has_unmet_premise
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks.pauses import LONGEST_PAUSE
 from roamcheck.checker.hunts.networks.runs import FastRun

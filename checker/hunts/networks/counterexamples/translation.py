@@ -15,7 +15,7 @@ from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution
-from roamcheck.checker.core.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.hunts.networks.execution.actions import MOVE_MAKERS
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.runs import (

@@ -9,7 +9,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
 from roamcheck.checker.hunts.networks.runs import Exercise
 from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.checker.support.facts import Fact

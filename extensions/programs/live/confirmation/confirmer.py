@@ -21,8 +21,8 @@ from time import monotonic
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.observer import STATE_KINDS
-from roamcheck.checker.core.traces.elapsed import is_tick
-from roamcheck.checker.core.traces.lassos import has_unmet_premise
+from roamcheck.checker.counterexamples.traces.elapsed import is_tick
+from roamcheck.checker.counterexamples.traces.lassos import has_unmet_premise
 from roamcheck.checker.explorer.following import make_lockstep
 from roamcheck.checker.explorer.live_runs import Ending
 from roamcheck.checker.explorer.sampler import EXCEPTION, NeedsGraph, SampledRun

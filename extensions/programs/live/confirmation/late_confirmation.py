@@ -11,8 +11,8 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
-from roamcheck.checker.core.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.explorer.sampler import RunLedger
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch

@@ -13,7 +13,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from roamcheck.checker.core.results.rebuilt import refined
-from roamcheck.checker.core.traces.elapsed import tick_seconds
+from roamcheck.checker.counterexamples.traces.elapsed import tick_seconds
 from roamcheck.checker.explorer.sampler import RunLedger
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation

@@ -14,9 +14,12 @@ from typing import Any
 from roamcheck import __version__
 from roamcheck.checker.core.networks.system import NetworkSystem, stored_inputs
 from roamcheck.checker.core.system import System
-from roamcheck.checker.core.traces.elapsed import tick_seconds
-from roamcheck.checker.core.traces.stored.network_format import deviation_record, lane_count
-from roamcheck.checker.core.traces.stored.network_reader import NetworkRecording
+from roamcheck.checker.counterexamples.traces.elapsed import tick_seconds
+from roamcheck.checker.counterexamples.traces.stored.network_format import (
+    deviation_record,
+    lane_count,
+)
+from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import encode_line
 from roamcheck.model.classes.calls import Script

@@ -23,7 +23,7 @@ from collections import Counter
 from collections.abc import Callable
 from math import inf
 
-from roamcheck.checker.core.traces.elapsed import format_seconds
+from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.calm import unmet
 from roamcheck.programs.live.ending import FURTHEST, HOUR, MOST_STEPS

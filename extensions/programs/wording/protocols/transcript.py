@@ -15,8 +15,12 @@ from functools import cached_property
 from itertools import accumulate
 from typing import NamedTuple
 
-from roamcheck.checker.core.traces.trace import Trace, TraceStep
-from roamcheck.checker.core.traces.tracking import Decoded, TrackedMessage, track_messages
+from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.counterexamples.traces.tracking import (
+    Decoded,
+    TrackedMessage,
+    track_messages,
+)
 from roamcheck.nodes.sends import DISCARDED
 from roamcheck.programs.runtime.describe import MAX_BYTES, bytes_text
 from roamcheck.programs.segments import DATA, Post, Segment

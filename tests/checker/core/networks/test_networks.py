@@ -22,7 +22,7 @@ from roamcheck import (
     search,
 )
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.traces.stored.folder import TraceFolder
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.engines import reference
 from roamcheck.checker.verdicts.verdict import Violated
 from support.tables import sample

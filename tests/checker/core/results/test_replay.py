@@ -19,7 +19,7 @@ from roamcheck.checker.core.results.replay import (
     enabled_steps,
     why_disabled,
 )
-from roamcheck.checker.core.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.papers.system import ScenarioSystem

@@ -22,8 +22,8 @@ from roamcheck import (
     simulate,
 )
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.checker.core.traces.deadlines import is_disturbance
-from roamcheck.checker.core.wording.display import LATENESS
+from roamcheck.checker.counterexamples.traces.deadlines import is_disturbance
+from roamcheck.checker.counterexamples.wording.display import LATENESS
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.learned import ANY_DELAYS
 

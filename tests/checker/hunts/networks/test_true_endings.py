@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import Network, Node, hunt, pubsub
-from roamcheck.checker.core.wording.closing import closing_text
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.counterexamples.wording.closing import closing_text
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from support.commands import roamcheck
 from support.endings import flat
 

@@ -8,7 +8,7 @@ import pytest
 
 from roamcheck.app.cli.options.sweeps import starting_spark
 from roamcheck.app.cli.terminal import report
-from roamcheck.checker.core.wording.display import display_heading
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.verdicts.ending import Ending, Word

@@ -1,0 +1,356 @@
+"""Run a counterexample again with one change, to see whether the violation disappears.
+
+The change either forces a condition's outcome or delivers a lost message. It leads to states that
+the real model cannot reach, which must not enter a search's caches. So these runs use a second
+build of the model, with all checks for side effects on. Their budget counts steps and lines, not
+time, so every machine gets the same results.
+
+A model numbers the outcomes of an action, as in "lose the second message". One more message shifts
+those numbers, and the run might then pass only because it has lost another message. So a changed
+run repeats each step by its message, timer or choices, and is given up where it cannot.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache
+from types import FrameType, FunctionType
+from typing import Any, NamedTuple
+
+from roamcheck.checker.counterexamples.traces.execution import execute_step
+from roamcheck.checker.counterexamples.traces.lassos import has_unmet_premise
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
+from roamcheck.checker.counterexamples.traces.trace import Builder, TraceStep
+from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.compiler.steps import action_of
+from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, StepKey, fire
+from roamcheck.nodes.errors import Interruption
+from roamcheck.nodes.values.identity import ExactTuple, is_same
+
+from .investigation import Investigation
+from .values import size_of
+
+# The total cost that all runs may have. Trying a disabled step costs 1.
+BUDGET = 100_000
+STEP_COST = 25
+PARTS_PER_COST = 4  # a step costs 1 extra per this many values in the largest node
+MAX_SETTLING = 200  # a run must end or loop within this many steps after the trace's end
+MAX_LINES = 20_000  # of the code under test, in one step
+
+
+class Inconclusive(Exception):
+    """A run cannot go on, so it shows nothing."""
+
+
+class EndlessStep(Interruption):
+    """Aborts a step that runs too many lines. A user's `except Exception` does not catch it."""
+
+
+class Run(NamedTuple):
+    states: list[State]
+    loop: int | None  # the run repeats `states[loop:]` forever; None if it was cut off
+
+    @property
+    def has_ended(self) -> bool:
+        return self.loop == len(self.states) - 1
+
+
+class Replica:
+    """A second build of a trace's model, on which the trace's schedule runs with changes."""
+
+    def __init__(
+        self, case: Investigation, builder: Builder, model: Model, layout: NodeLayout
+    ) -> None:
+        self.case = case
+        self.builder = builder
+        self.model = model
+        self.layout = layout
+        self.space = ReferenceSpace(model)
+        self.budget = BUDGET
+        self.lines = 0
+        self.namespaces: dict[int, dict[str, Any]] = {}  # the globals of the code that has run
+        trace = case.trace
+        size = max(size_of(case.node(name, trace.length)) for name in case.names)
+        self.step_cost = STEP_COST + size // PARTS_PER_COST
+        if (trace.length - 2) * self.step_cost >= BUDGET:  # the replay alone would spend it
+            raise Inconclusive
+        indices = {(step.action, step.arguments): k for k, step in enumerate(model.steps)}
+        steps = trace.unfolded.steps
+        self.schedule = [indices[each.step.action, each.step.arguments] for each in steps]
+        # By step number, the position in `states`. A step may include clock ticks before it.
+        self.positions = [0]
+        for step in trace.steps:
+            self.positions.append(self.positions[-1] + len(step.ticks) + 1)
+        self.actions: dict[StepKey, list[int]] = {}  # the indices of each action's steps
+        for index, each in enumerate(model.steps):
+            self.actions.setdefault(action_of(each), []).append(index)
+        self.recorded = cache(
+            lambda k: self.wording(self.execute(self.schedule[k], self.states[k]))
+        )
+        kinds = [step.kind for step in model.steps]
+        self.node_steps = [k for k, kind in enumerate(kinds) if kind.is_node_step]
+        fair_steps = [k for k, kind in enumerate(kinds) if kind.is_fair]
+        self.settling_steps = self.node_steps if self.space.has_move_budget else fair_steps
+        self.states: list[State] = [model.initial_states[trace.initial_index]]
+        self.inputs: list[Any] = []  # by position, the message or timer that the step takes
+        with self.limited():
+            for position, index in enumerate(self.schedule, 1):
+                if position == len(steps) and trace.steps[-1].error:
+                    self.inputs.append(trace.steps[-1].consumed)
+                elif self.take(index, self.states):
+                    self.inputs.append(case.presenter.message(model.steps[index], self.states[-2]))
+                else:
+                    raise Inconclusive
+
+    # ---- steps -----------------------------------------------------------------------------------
+
+    @contextmanager
+    def limited(self) -> Iterator[None]:
+        """Limit the lines that user code runs in the block. Turn any failure into Inconclusive."""
+        previous = sys.gettrace()
+        try:
+            with self.case.trace.system.imports():  # so that a forbidden call ends only this run
+                sys.settrace(self.count_lines)
+                yield
+        except (Exception, EndlessStep) as error:
+            raise Inconclusive from error
+        finally:
+            sys.settrace(previous)
+
+    def count_lines(self, frame: FrameType, event: str, argument: Any) -> Any:
+        if event == "call":
+            if self.case.source_of(frame) is None:
+                return None
+            self.namespaces[id(frame.f_globals)] = frame.f_globals
+        self.lines += 1
+        if self.lines > MAX_LINES:
+            raise EndlessStep
+        return self.count_lines
+
+    def take(self, index: int, states: list[State], must_change: bool = False) -> bool:
+        """Append the successor of the last state, and return whether the step was enabled."""
+        if self.budget <= 0:
+            raise Inconclusive
+        self.lines = 0
+        try:
+            after = fire(self.model, self.model.steps[index], states[-1])
+        finally:
+            self.budget -= 1 + self.lines // 10
+        if isinstance(after, Disabled) or (must_change and after == states[-1]):
+            return False
+        self.budget -= self.step_cost
+        states.append(after)
+        return True
+
+    def execute(self, index: int, state: State) -> TraceStep | Disabled:
+        self.lines = 0
+        self.budget -= 1
+        return execute_step(self.case.presenter, self.model, 0, index, state)
+
+    def repeat(self, position: int, states: list[State], is_changed: bool = False) -> bool:
+        """Take the step that stands for the trace's step at `position`, if any is enabled.
+
+        `is_changed` says that the step's own code has been changed.
+        """
+        index = self.schedule[position]
+        step = self.model.steps[index]
+        indices = self.actions[action_of(step)]
+        state = states[-1]
+        slots = [slot for slot in (*step.footprint.reads, step.footprint.takes) if slot is not None]
+        is_as_recorded = all(state[slot] == self.states[position][slot] for slot in slots)
+        if is_as_recorded and (len(indices) == 1 or not is_changed):
+            return self.take(index, states)
+        executed = (self.execute(each, state) for each in indices)
+        enabled = [each for each in executed if not isinstance(each, Disabled)]
+        if any(each.error for each in enabled):
+            raise Inconclusive
+        same = [each for each in enabled if is_same(each.consumed, self.inputs[position])]
+        if same and (len(same) > 1 or not step.kind.is_node_step):
+            # Several outcomes are possible, or the step is a fault that must be the same one.
+            same = [each for each in same if self.wording(each) == self.recorded(position)]
+            if not same:
+                raise Inconclusive
+        if same:
+            return self.take(min(same, key=lambda each: each.index != index).index, states)
+        return step.kind.is_node_step and self.deliver_instead(position, enabled, states)
+
+    def wording(self, step: TraceStep | Disabled) -> object:
+        """Return what a trace says of a step: its sentence, and what its handlers chose."""
+        if isinstance(step, Disabled):
+            raise Inconclusive
+        return self.case.presenter.sentence(step), self.case.presenter.choices(step)
+
+    def deliver_instead(
+        self, position: int, enabled: Sequence[TraceStep], states: list[State]
+    ) -> bool:
+        """Deliver another message, since the trace's is not next. Return whether one was delivered.
+
+        The other message is either ahead of the trace's in the queue, or was sent in its place.
+        """
+        step = self.model.steps[self.schedule[position]]
+        links = LinkSlots.of(self.model)
+        queue = links.source_queue(step, states[-1])
+        if queue is None:  # not a delivery: another timer must not fire in place of the trace's
+            return False
+        waiting = links.queues(states[-1]).get(queue, [])
+        is_behind = any(is_same(each, self.inputs[position]) for each in waiting)
+        # A message that the trace takes later waits for that step, or else a race could turn.
+        later = [
+            message
+            for index, message in zip(self.schedule[position:], self.inputs[position:], strict=True)
+            if self.model.steps[index].arguments[:2] == step.arguments[:2]
+        ]
+        others = [e for e in enabled if is_behind or not any(is_same(e.consumed, m) for m in later)]
+        if len(others) > 1:
+            raise Inconclusive
+        if not others or not self.take(others[0].index, states):
+            return False
+        return self.repeat(position, states) if is_behind else True
+
+    def finish(self, states: list[State], position: int) -> Run:
+        """Take the trace's remaining steps from `position`, and go on until the run ends or loops.
+
+        A node's step is skipped if it is disabled. But every move and fault must happen, since a
+        run that avoids them shows nothing.
+        """
+        limit = len(self.schedule) + MAX_SETTLING
+        for current, index in enumerate(self.schedule[position:], position):
+            while not self.repeat(current, states) and index not in self.node_steps:
+                # This move or fault is disabled. Let the nodes run, since the changed run may have
+                # extra messages to deliver first.
+                if len(states) > limit or not self.take_each(self.node_steps, states):
+                    raise Inconclusive
+        starts: dict[State, int] = {}  # where each round began; a round tries every fair step
+        while (state := states[-1]) not in starts:
+            if len(states) > limit:
+                return Run(states, None)
+            starts[state] = len(states) - 1
+            self.take_each(self.settling_steps, states)
+        # Give up if a bound of the model blocked a step that fairness requires. The loop is then
+        # unfair.
+        held_back = (k for each in states[starts[state] :] for k in self.space.pruned(each))
+        if not {*self.settling_steps}.isdisjoint(held_back):
+            raise Inconclusive
+        return Run(states, starts[state])
+
+    def take_each(self, indices: Sequence[int], states: list[State]) -> int:
+        return sum(self.take(index, states, must_change=True) for index in indices)
+
+    def unchanged(self) -> Run | None:
+        """Return the run without any change; None if the trace ends in an exception."""
+        if self.case.trace.steps[-1].error:
+            return None
+        with self.limited():
+            return self.finish([*self.states], len(self.schedule))
+
+    def with_step_changed(self, number: int, change: Callable[[], Any]) -> Run:
+        """Return the run whose step `number` happens within the context `change()`."""
+        position = self.positions[number]
+        states = self.states[:position]
+        with self.limited():
+            self.budget -= 4 * self.step_cost  # for compiling, and for the calls that are repeated
+            self.recorded(position - 1)  # to cache it while the code is unchanged
+            with self.builder.without_memos(), change():
+                is_enabled = self.repeat(position - 1, states, is_changed=True)
+            if not is_enabled or states[-1:] == self.states[position : position + 1]:
+                raise Inconclusive
+            return self.finish(states, position)
+
+    def with_delivery(self, message: TrackedMessage) -> Run:
+        """Return the run in which a lost message arrives, in the step that has lost it."""
+        position = self.positions[message.ended_at or 0]
+        states = self.states[: position + 1]
+        layout = self.layout
+        names = layout.names
+        with self.limited():
+            values = {
+                name: layout.wrap_node(name, v) for name, v in zip(names, states[-1], strict=True)
+            }
+            execution = layout.begin_step(values)
+            sender, to = message.sender, message.receiver
+            branch, *_ = execution.call_branching(
+                to, "receive", sender, message.payload, connection=execution.connection(to, sender)
+            )
+            outcome = branch.outcome()
+            after = [layout.unwrap_node(outcome.values[name]) for name in names]
+            for name, items in outcome.appended.items():
+                slot = layout.slot[name]
+                after[slot] = self.model.layout.slots[slot].append(after[slot], (*items,))
+            return self.finish([*states, ExactTuple(after)], position)
+
+    def functions(self) -> list[FunctionType]:
+        """Return the functions that the nodes can reach, including any copies of the user's."""
+        reachable = [guards.shared.scan.visited for guards in self.builder.all_guards()]
+        tables: list[dict[Any, Any]] = [*reachable, *self.namespaces.values()]
+        values = (value for table in tables for value in table.values())
+        return [*dict.fromkeys(value for value in values if type(value) is FunctionType)]
+
+    # ---- judging ---------------------------------------------------------------------------------
+
+    def satisfies(self, run: Run, prop: Property) -> bool:
+        """Return whether a run is known to satisfy a property. Raises Inconclusive."""
+        with self.limited():
+            return self.judge(run, prop)
+
+    def judge(self, run: Run, prop: Property) -> bool:
+        def fails(state: State) -> bool:
+            self.lines = 0
+            self.budget -= len(prop.predicates)
+            return any(p.fails(tuple(state[slot] for slot in p.reads)) for p in prop.predicates)
+
+        states = run.states
+        if prop.kind is PropertyKind.EVERY_STATE:
+            return not any(map(fails, reversed(states)))
+        if run.loop is None or prop.deadline is not None:
+            return False
+        holds_finally = prop.kind is not PropertyKind.LEADS_TO and not any(
+            map(fails, states[run.loop :])
+        )
+        match prop.kind:
+            case PropertyKind.QUIESCENT:
+                # A run that is never quiescent would pass vacuously, so it must have ended.
+                is_judged = run.has_ended or prop.name != self.case.trace.property
+                return is_judged and not any(
+                    fails(state) and self.space.is_quiescent(state) for state in reversed(states)
+                )
+            case PropertyKind.EVENTUALLY_ALWAYS:
+                return holds_finally and (run.has_ended or prop.traps is None)
+            case PropertyKind.LEADS_TO:
+                return not has_unmet_premise(self.space, prop, states, run.loop)
+            case PropertyKind.RUN:
+                return holds_finally and run.has_ended
+            case PropertyKind.TERMINATION:
+                is_over = run.has_ended and self.space.is_terminal(states[-1])
+                return is_over or (bool(prop.predicates) and holds_finally)
+        return False  # the other kinds are about optional steps, which these runs do not take
+
+
+def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
+    """Call `use` with a `Replica`, if the trace replays. Return whether the results are valid.
+
+    They are invalid if the changed code has written to a global. That write is undone.
+    """
+    if not case.can_rerun or not case.trace.steps:
+        return False
+    builder = case.trace.system.second_builder()
+    is_valid = False
+
+    def run(model: Model, layout: NodeLayout) -> None:
+        nonlocal is_valid
+        try:
+            use(Replica(case, builder, model, layout))
+            is_valid = True
+        finally:
+            for guards in builder.all_guards():
+                is_valid &= not guards.undo_changes()
+        # Leave by an exception, to skip the builder's final checks. They would repeat the changed
+        # handler calls without the change, and get other results.
+        raise Inconclusive
+
+    with suppress(Exception):
+        builder.with_layout(run)
+    return is_valid

@@ -1,0 +1,135 @@
+"""Let old trace files replay although later bug fixes have changed some of their steps.
+
+A trace file stores each step's label and a hash of the state after it. These functions rebuild the
+label or state that an earlier release would have stored.
+
+For example, states now have several *lanes* if needed, each holding one live tcp connection between
+the same two nodes. Earlier releases had only one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice, permutations, product
+from typing import Any
+
+from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
+from roamcheck.model.compiler.channels import with_payload
+from roamcheck.model.compiler.dialling import Dial, make_request, sends_of
+from roamcheck.model.compiler.moves import MOVE_SUFFIX
+from roamcheck.model.interface import Model, State, Step, step_input
+from roamcheck.nodes.sends import Close, Open
+
+from .network_format import lane_count
+from .recording import RecordedStep
+
+CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
+SILENCE = "a partition times out only the end of a connection that awaits an acknowledgement"
+MAX_ORDERS = 1_000
+
+
+def slots_beyond(model: Model, lanes: int) -> frozenset[int]:
+    """Return the positions in a state that would not exist if the model had only `lanes` lanes."""
+    slots = LinkSlots.of(model)
+    bookkeeping = [slots.ends, slots.openings] if lanes == 1 else []
+    return frozenset().union(*slots.lanes[lanes:], *bookkeeping)
+
+
+def single_lane_states(model: Model, state: State) -> Iterator[State]:
+    """Yield the forms that `state` may have had in releases with only one lane.
+
+    There, requests to open or close a link named no connection, and ended connections were listed
+    by age.
+    """
+
+    def plain(dial: Dial) -> Dial:
+        return Close(dial.other) if isinstance(dial, Close) else Open(dial.other)
+
+    ended = LinkSlots.of(model).ended
+    options: list[Any] = []
+    values: Any = state
+    for slot, spec in enumerate(model.layout.slots):
+        value = values[slot]
+        if spec.requester:
+            value = tuple(with_payload(r, make_request([*map(plain, sends_of(r))])) for r in value)
+        options.append(permutations(value) if slot in ended else [value])
+    return islice(product(*options), MAX_ORDERS)
+
+
+def with_timeouts(model: Model, state: State) -> State:
+    """Return `state` with "timeout" in place of "silence" as the cause of ended connections.
+
+    In older releases, a partition made both ends of a connection time out.
+    """
+
+    def former(ended: Any) -> Any:
+        return (
+            replace(ended, cause="timeout") if getattr(ended, "cause", "") == "silence" else ended
+        )
+
+    slots = LinkSlots.of(model).ended
+    values: Any = state
+    return tuple(tuple(map(former, v)) if slot in slots else v for slot, v in enumerate(values))
+
+
+def had_label(step: Step, recorded: RecordedStep) -> bool:
+    """Return whether an earlier release may have recorded this step under that label.
+
+    Moves used to share labels, and sets in a message were printed in hash order. That order also
+    numbered the alternatives (`way`) of a handler that iterates over a set.
+    """
+    if step.former_key is not None and step.former_key[0] == recorded.kind:
+        step = replace(step, action=recorded.kind, arguments=step.former_key[1])
+    # An old label may lack `MOVE_SUFFIX` and the "move" argument, which were added to tell moves
+    # apart.
+    if step.action.removesuffix(MOVE_SUFFIX) != recorded.kind:
+        return False
+    # Sorting the characters of a text makes the order of a set's items irrelevant.
+    current, stored = (
+        {
+            key: sorted(text) if "frozenset(" in text else text
+            for key, text in arguments
+            if key != "way"
+        }
+        for arguments in (step.arguments, recorded.arguments)
+    )
+    if "move" not in stored:
+        current.pop("move", None)
+    return current == stored
+
+
+def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
+    """Yield each state that an earlier release may have reached by this step, for old traces.
+
+    Each comes with a description of the bug fix that has changed the step since.
+    """
+    if executed.error is not None:
+        return
+    step = executed.step
+    state = list(executed.after)
+    # Run the step again to see what it sent, by slot, before that was merged into queues.
+    context = step_input(step, executed.before)
+    step.act(context)
+    # Link requests used to be appended to their queue as they came, without merging.
+    for slot, spec in enumerate(executed.model.layout.slots):
+        if spec.requester:
+            queue: Any = executed.before[slot]
+            # A "relink" step that changed this queue has served its first request.
+            if step.action == "relink" and context.get(slot, queue) != queue:
+                queue = queue[1:]
+            state[slot] = (*queue, *context.sent.get(slot, ()))
+    yield (
+        tuple(state),
+        "a redial reopens the link; repeated requests and a crashed node's are dropped",
+    )
+    # A move that is given as a function used to leave the budget of moves unchanged.
+    if step.cost is not None:
+        # A cost is (the budget's slot, the function that charges it).
+        budget, _ = step.cost
+        state[budget] = executed.before[budget]
+        yield tuple(state), "a function move counts against `moves` and `at_most`"
+    if lane_count(executed.model) > 1:
+        yield from ((old, CROSSING) for old in single_lane_states(executed.model, executed.after))
+    yield with_timeouts(executed.model, executed.after), SILENCE

@@ -1,0 +1,100 @@
+"""The interface to a parsed trace file, whatever its format, through which it is replayed.
+
+A file has a label for each step, and a *digest* (hash) of each state to compare in the replay.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
+from roamcheck.model.interface import Model, State
+from roamcheck.nodes.violation import Violation
+
+if TYPE_CHECKING:
+    from roamcheck.checker.verdicts.deviation import Deviation
+
+
+@dataclass(frozen=True, slots=True)
+class RecordedStep:
+    number: int  # from 1
+    kind: str  # the action
+    arguments: tuple[tuple[str, str], ...]
+    message: Any  # None if the step consumes none, or the format does not store it
+    digest: str  # of the state after the step
+    ticks: int = 0  # the clock ticks before the step, if the model rounds its durations
+
+    def __str__(self) -> str:
+        return f"{self.kind}({', '.join(value for _, value in self.arguments)})"
+
+
+@dataclass(frozen=True, kw_only=True)
+class RecordedHeader:
+    """The header fields that all formats have."""
+
+    property: str | None  # None: a plain execution
+    violation: Violation | None
+    loop: int | None  # the steps from this one on (counted from 0) form a cycle
+    length: int
+    engine: str
+    seed: int | None
+    initial: int  # which initial state of the model
+    digest: str  # of that state
+    deviations: tuple[Deviation, ...] | None = None
+
+
+@dataclass(frozen=True)
+class Recording(ABC):
+    """A trace file as data. Nothing in it is trusted until it has been replayed."""
+
+    header: RecordedHeader
+    steps: tuple[RecordedStep, ...]
+
+    @property
+    def is_followed_portably(self) -> bool:
+        """Whether the replay must use the coarse digests that all Python versions share."""
+        return False
+
+    @abstractmethod
+    def digest(self, state: State) -> str:
+        """Return the digest that the file's writer would have stored for `state`."""
+
+    def for_model(self, model: Model) -> Recording:
+        """Return the recording, prepared for the states of this build of its model."""
+        return self
+
+    def has_state(self, number: int, state: State) -> bool:
+        """Return whether `state` is the recorded one after `number` steps."""
+        return self.digest(state) == self.stored_digest(number)
+
+    def stored_digest(self, number: int) -> str:
+        return self.steps[number - 1].digest if number else self.header.digest
+
+    def has_message(self, step: TraceStep) -> bool:
+        """Return whether an executed step consumed the recorded message."""
+        return True
+
+    def has_violation(self, violation: Violation | None) -> bool:
+        """Return whether `violation` is acceptable in place of the recorded one."""
+        return True
+
+    def steps_with_legacy_label(self, model: Model, recorded: RecordedStep) -> list[int]:
+        """Return the indices of the steps that earlier releases all recorded under this label."""
+        return []
+
+    def hash_seed_caveat(self) -> str | None:
+        """Return a warning if the recorded run's hash seed may have ordered sets differently."""
+        return None
+
+    def general_correction(self) -> tuple[Recording, str] | None:
+        """Return a more lenient copy of the recording and a warning, or None.
+
+        The copy skips the old digests that this release cannot reproduce.
+        """
+        return None
+
+    def correction(self, step: TraceStep) -> str | None:
+        """Describe the later bug fix, if any, that makes an old trace differ at this step."""
+        return None

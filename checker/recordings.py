@@ -13,13 +13,13 @@ from roamcheck.model.network import Network
 from roamcheck.model.support import formats
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
-from .core.hooks import OTHER_NODES, CheckerHooks
 from .core.loading.factories import stored_params
 from .core.networks.stored_settings import LOG_MANIFEST
 from .core.networks.system import NetworkSystem
 from .core.system import System
-from .core.traces.stored.folder import read_header
-from .core.traces.trace import Trace, TraceStep
+from .counterexamples.traces.stored.folder import read_header
+from .counterexamples.traces.trace import Trace, TraceStep
+from .hooks import OTHER_NODES, CheckerHooks
 from .loader import Target, load
 from .support.storage.files import FileError, read_text
 from .support.text import shell_command
@@ -27,8 +27,8 @@ from .targets import is_python
 from .verdicts.failures import NO_EXCEPTION
 
 if TYPE_CHECKING:
-    from .core.traces.stored.network_reader import NetworkRecording
-    from .core.traces.stored.recording import Recording
+    from .counterexamples.traces.stored.network_reader import NetworkRecording
+    from .counterexamples.traces.stored.recording import Recording
     from .papers.config import ScenarioConfig
     from .papers.trace_format import Header
     from .papers.variants.variant import ProtocolChoice
@@ -54,7 +54,7 @@ def load_recording(
     `any_name`, the network's name may differ from the recorded one, as for a repaired copy.
     """
     from .core.networks.recordings import load_network_recording
-    from .core.traces.stored import network_reader
+    from .counterexamples.traces.stored import network_reader
 
     if protocol is not None and (is_python(target) or isinstance(target, NetworkSystem)):
         raise UsageError("--protocol applies only to a scenario's trace, which needs no --model")
@@ -84,7 +84,7 @@ def released_states(step: TraceStep) -> Iterator[tuple[State, str]]:
     # Slow to import.
     from roamcheck.model.papers.aodv_corrections import CORRECTION, former_aodv_state
 
-    from .core.traces.stored.network_corrections import former_states
+    from .counterexamples.traces.stored.network_corrections import former_states
 
     yield from former_states(step)
     if step.error is not None:
@@ -157,7 +157,7 @@ def replay_loaded(system: System, recording: Recording) -> Trace:
     """Replay the result of `load_recording`, with a warning if the model has been edited."""
     from .core.networks.recordings import is_edited
     from .core.results.recorded import replay_recording
-    from .core.traces.stored import network_reader
+    from .counterexamples.traces.stored import network_reader
 
     if isinstance(recording, network_reader.NetworkRecording) and recording.is_unconfirmed:
         trace = replay_unconfirmed(system, recording)
@@ -181,7 +181,7 @@ def replay_unconfirmed(system: System, recording: NetworkRecording) -> Trace:
 
 def protocol_change(system: System, recording: Recording) -> str | None:
     """Return how the algorithms differ from those that recorded a scenario's trace, if they do."""
-    from .core.traces.stored import network_reader
+    from .counterexamples.traces.stored import network_reader
 
     if isinstance(recording, network_reader.NetworkRecording):
         return None

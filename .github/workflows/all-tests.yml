@@ -4,6 +4,7 @@ on:
   schedule:
     - cron: "17 2 * * *" # off the hour, when scheduled jobs are most often dropped
   workflow_dispatch:
+  workflow_call: # from release.yml
 
 permissions:
   contents: read
@@ -11,7 +12,9 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    # A folder runs in one process, and the slow rows of tests/formal alone take about 50 CPU minutes.
+    # No shard has been timed on a runner, so the limit is generous.
+    timeout-minutes: 240
     strategy:
       fail-fast: false
       matrix:

@@ -12,8 +12,12 @@ jobs:
   build:
     uses: ./.github/workflows/ci.yml
 
+  # Runs the slow rows too, which ci.yml leaves out.
+  all-tests:
+    uses: ./.github/workflows/all-tests.yml
+
   attach:
-    needs: build
+    needs: [build, all-tests]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:
@@ -25,6 +29,8 @@ jobs:
     steps:
       - uses: actions/download-artifact@v8
         with:
+          # The durations that all-tests.yml uploads must not be attached to the release.
+          pattern: "{wheels-*,sdist}"
           path: dist
           merge-multiple: true
       - name: Check that the tag is the version in pyproject.toml

@@ -104,6 +104,7 @@ nav:
       - Compatibility: docs/reference/compatibility.md
       - Changelog: CHANGELOG.md
       - Architecture: ARCHITECTURE.md
+      - Extensions: extensions/README.md
       - Contributing: CONTRIBUTING.md
       - Tests: tests/README.md
   - Internals:

@@ -122,7 +122,8 @@ def expand(patterns: str) -> list[str]:
 
 
 def module_of(file: str) -> ModuleType:
-    return importlib.import_module("roamcheck." + file.removesuffix(".py").replace("/", "."))
+    name = file.removeprefix("extensions/").removesuffix(".py").replace("/", ".")
+    return importlib.import_module(f"roamcheck.{name}")
 
 
 def source_of(file: str) -> str:
@@ -382,6 +383,8 @@ def main() -> int:
             pairs = zip(mutants, outcomes, strict=True)
             print_counts(file, Counter(outcome for mutant, outcome in pairs if mutant.file == file))
         total.update(outcomes)
+    if not total:
+        parser.error("these files have no mutants")
     print_counts(f"total, in {cpu_seconds():.0f} CPU seconds", total)
     return int(total["killed"] < total.total())
 

@@ -1,4 +1,4 @@
-"""Regenerate the transcripts and tables in README.md and docs/.
+"""Regenerate the transcripts and tables in README.md, ARCHITECTURE.md and docs/.
 
     python benchmarks/update_docs.py                 # rewrite them
     python benchmarks/update_docs.py --check         # exit 1 if any is stale
@@ -26,13 +26,16 @@ from doc_parts import (
     odds,
     performance,
     repaired,
+    sizes,
     speed,
     transcripts,
     verdicts,
 )
 from doc_parts.tables import ROOT
 
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+from support.sources import files_in
+
+PAGES = [ROOT / "README.md", ROOT / "ARCHITECTURE.md", *files_in(ROOT / "docs", "**/*.md")]
 PART = re.compile(r"<!-- generated: (.*?) -->\n.*?<!-- end -->", re.DOTALL)
 GENERATORS: dict[str, Callable[..., str]] = {
     "$": transcripts.transcript,
@@ -59,6 +62,7 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "costs": repaired.cost_table,
     "odds": odds.odds_table,
     "libraries": libraries.release_table,
+    "sizes": sizes.size_table,
 }
 
 

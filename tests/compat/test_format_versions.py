@@ -18,6 +18,7 @@ from roamcheck.programs.searches.deviations.stored import Subtree
 from roamcheck.server.broker.peers import parse_tree
 from roamcheck.server.broker.service import BrokerService
 from support.commands import roamcheck
+from support.sources import FOLDERS, source_files
 from support.stored import RESUMABLE, SAMPLES, copy_sample, json_lines, snapshot
 
 ROOT = SAMPLES.parents[2]
@@ -85,13 +86,11 @@ def output_of(*command):
 
 def versions_in_source():
     """Return each version up to the newest. Not every marker is in `model/support/formats.py`."""
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     versions = set()
-    for folder in project["tool"]["setuptools"]["package-dir"].values():
-        for path in (ROOT / folder).rglob("*.py"):
-            source = path.read_text(encoding="utf-8")
-            for name, newest in re.findall(r'"roamcheck-([a-z-]+[/ ])(\d+)"', source):
-                versions.update(f"{name}{number}" for number in range(1, int(newest) + 1))
+    for _, path in source_files(*FOLDERS):
+        source = path.read_text(encoding="utf-8")
+        for name, newest in re.findall(r'"roamcheck-([a-z-]+[/ ])(\d+)"', source):
+            versions.update(f"{name}{number}" for number in range(1, int(newest) + 1))
     return versions
 
 

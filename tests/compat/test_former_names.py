@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, fields, replace
 import pytest
 
 from roamcheck import Change, Inject, Network, Tell, check
+from roamcheck.checker.counterexamples.traces import trace
 from roamcheck.model.network import FORMER_KEYWORDS
 
 
@@ -37,6 +38,13 @@ def test_both_spellings_in_one_call_are_an_error(old, new):
         Network(NODES, **{old: 1, new: 1})
     with pytest.raises(TypeError, match=message):
         replace(Network(NODES), **{old: 1, new: 2})
+
+
+def test_the_classes_of_a_trace_import_from_their_released_path():
+    from roamcheck.checker.core.traces.trace import StateView, TraceStep
+
+    assert StateView is trace.StateView
+    assert TraceStep is trace.TraceStep
 
 
 def test_change_takes_either_spelling_but_not_both():

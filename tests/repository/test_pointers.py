@@ -3,21 +3,10 @@
 import re
 from pathlib import Path
 
-from support.sources import source_files
+from support.sources import FOLDERS, files_in, source_files
 
 ROOT = Path(__file__).parents[2]
-PACKAGES = (
-    "app",
-    "checker",
-    "model",
-    "native",
-    "nodes",
-    "programs",
-    "pubsub",
-    "server",
-    "simulator",
-    "spec",
-)
+PACKAGES = sorted(FOLDERS.keys() - {"roamcheck", "examples"})
 # A name without a folder is often an example, such as `mine.py`, so it is not tested.
 POINTER = re.compile(r"`([a-z_]+)(/[a-z_0-9/]+\.(?:py|pxi))`")
 
@@ -27,7 +16,7 @@ def test_each_path_in_backquotes_is_the_end_of_a_real_one() -> None:
     sources = [path for path in files if path.suffix in (".py", ".pxi")]
     real = "".join(f"/{path.relative_to(ROOT).as_posix()}\n" for path in sources)
     readers = [path for path in sources if path.suffix == ".py"]
-    readers += [ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md", *ROOT.glob("docs/**/*.md")]
+    readers += [ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md", *files_in(ROOT, "docs/**/*.md")]
     pointers = [
         (path, folder + rest)
         for path in readers

@@ -8,6 +8,7 @@ from shutil import which
 import pytest
 
 from support.outside import INSTALLED_BY_CI
+from support.sources import files_in
 from support.tables import draw, sample
 
 ROOT = Path(__file__).parents[2]
@@ -90,7 +91,7 @@ def make_variable(name, *arguments):
 
 
 def assert_each_file_is_in_one_of(folders):
-    for file in (ROOT / "tests").rglob("test_*.py"):
+    for file in files_in(ROOT / "tests", "**/test_*.py"):
         assert sum(file.is_relative_to(ROOT / folder) for folder in folders) == 1, file
 
 

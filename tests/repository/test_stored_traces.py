@@ -15,11 +15,12 @@ from roamcheck import check, replay
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.papers.trace_format import dumps, loads
 from support.figures import FIGURES, OVERLAYS
+from support.sources import files_in
 from support.stored_counts import TABLES
 from support.trace_flaws import flaws
 
 ROOT = Path(__file__).parent.parent.parent
-TRACES = sorted((ROOT / "traces").glob("*.jsonl"))
+TRACES = files_in(ROOT / "traces", "*.jsonl")
 COUNTEREXAMPLES = [path for path in TRACES if "." in path.stem]
 TABLE = TABLES["real"]
 

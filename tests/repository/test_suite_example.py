@@ -7,6 +7,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
+from support.sources import files_in
+
 ROOT = Path(__file__).parents[2]
 PROPERTIES, LOCKSTEP = ROOT / "tests" / "properties", ROOT / "examples" / "suite"
 
@@ -47,6 +51,7 @@ def test_a_copy_of_the_state_machine_fails_on_a_variant_with_a_bug(tmp_path):
     assert re.search(r"^E .*lost event", run_pytest(suite, "-xk", "long_runs"), re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_the_lockstep_passes_until_the_broker_replays_an_event_twice(tmp_path):
     suite = copied(LOCKSTEP, tmp_path)
     assert "= 1 passed in" in run_pytest(suite)
@@ -62,7 +67,7 @@ def test_the_suite_imports_only_what_the_api_reference_has():
         r"^::: (\S+)(?:\n +options: \{members: \[(.*?)\])?", page, re.M
     ):
         public |= {path, *(f"{path}.{name}" for name in members.split(", "))}
-    for file in PROPERTIES.rglob("*.py"):
+    for file in files_in(PROPERTIES, "**/*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("roamcheck"):
                 assert {f"{node.module}.{each.name}" for each in node.names} <= public

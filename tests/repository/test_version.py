@@ -6,7 +6,7 @@ from importlib import metadata, resources
 from pathlib import Path
 
 import roamcheck
-from support.sources import FOLDERS, source_files
+from support.sources import FOLDERS, files_in, source_files
 
 ROOT = Path(__file__).parents[2]
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
@@ -38,7 +38,7 @@ def test_every_source_folder_is_a_package() -> None:
 
 
 def test_bundled_scenario_files_are_installed_with_the_package() -> None:
-    sources = {path.name for path in (ROOT / "model" / "scenarios").glob("*.toml")}
+    sources = {path.name for path in files_in(ROOT / "model" / "scenarios", "*.toml")}
     shipped = resources.files("roamcheck.model") / "scenarios"
     installed = (
         {entry.name for entry in shipped.iterdir() if entry.name.endswith(".toml")}

@@ -12,10 +12,17 @@ FOLDERS = {
 }
 
 
+def files_in(folder: Path, pattern: str) -> list[Path]:
+    """Return the files that match a glob. None is an error, or a test would pass after a move."""
+    paths = sorted(path for path in folder.glob(pattern) if path.is_file())
+    assert paths, f"{folder} has no {pattern}"
+    return paths
+
+
 def source_files(*packages: str, pattern: str = "*.py") -> Iterator[tuple[str, Path]]:
     """Yield each file's name below `roamcheck/`, and its path. An empty package is an error."""
     for package in packages:
-        paths = sorted(FOLDERS[package].rglob(pattern))
-        assert paths, f"{package} has no sources"
-        for path in paths:
+        # Leftover bytecode may match the pattern, so look for Python files too.
+        files_in(FOLDERS[package], "*.py")
+        for path in files_in(FOLDERS[package], f"**/{pattern}"):
             yield f"{package}/{path.relative_to(FOLDERS[package]).as_posix()}", path

@@ -245,6 +245,7 @@ def test_pytest_blames_no_property_for_the_warning_of_a_hunt(roamcheck):
     assert "informed" not in headline
 
 
+@pytest.mark.slow
 def test_real_spark_agrees_and_its_rows_can_be_judged_again(tmp_path):
     words = [*STRAY.words("sweep"), "--master=local[1]", "--out", tmp_path / "rows"]
     done = subprocess.run([sys.executable, "-m", "roamcheck", *words], capture_output=True)

@@ -69,6 +69,7 @@ def test_each_chart_has_its_own_arrowheads():
     assert marker not in second
 
 
+@pytest.mark.slow
 def test_a_long_trace_is_folded():
     assert 0 < tags_of(failing_after(100)["few"].trace).count("li") < 50
 

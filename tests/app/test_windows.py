@@ -79,6 +79,7 @@ class TestCommands:
         run(0, "roamcheck", "init")
         run(0, "roamcheck", "check", "protocol.py", "--strict", "--debug")
 
+    @pytest.mark.slow
     def test_a_variant_goes_from_its_hunt_to_its_gate(self, run, folder):
         save_from_readme("mine.py", folder)
         save_from_readme("test_mine.py", folder)
@@ -89,6 +90,7 @@ class TestCommands:
         assert any(folder.glob("roamcheck-traces/*.html"))
         assert "no-routing-loop" in run(1, "pytest", "--roamcheck-strict", "test_mine.py")
 
+    @pytest.mark.slow
     def test_a_sweep_is_reported(self, run, folder):
         run(1, "roamcheck", "sweep", "client-then-broker", "--master", "none", "--out", "swept")
         run(0, "roamcheck", "report", "swept", "--html", "report.html")

@@ -7,6 +7,7 @@ import shlex
 import pytest
 
 from support.commands import roamcheck
+from support.tables import sample
 
 pytest_plugins = ["pytester"]
 
@@ -90,14 +91,17 @@ def test_the_advice_of_a_failure_runs(project, line):
 
 @pytest.mark.parametrize(
     "line",
-    [
-        NETWORK,
-        f"{NETWORK} --nodes 2 --moves 0",
-        f"{NETWORK} --nodes 2 {SEEDS}",
-        f"client-migration {PROTOCOL} --property routing-converged",
-        f"{BROKERS} --concurrent-moves 1",
-        f"{BROKERS} --moves 4 {SEEDS}",
-    ],
+    sample(
+        [
+            NETWORK,
+            f"{NETWORK} --nodes 2 --moves 0",
+            f"{NETWORK} --nodes 2 {SEEDS}",
+            f"client-migration {PROTOCOL} --property routing-converged",
+            f"{BROKERS} --concurrent-moves 1",
+            f"{BROKERS} --moves 4 {SEEDS}",
+        ],
+        rows=3,
+    ),
 )
 def test_the_advice_of_a_report_runs_where_the_report_ran(project, line):
     out = project.parent / "all results" / "my rows"

@@ -109,7 +109,16 @@ def test_one_new_field_reaches_the_command_the_function_and_pytest(monkeypatch):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("name", sample(SMALLEST, rows=4))
+@pytest.mark.parametrize(
+    "name",
+    sample(
+        [
+            pytest.param(name, marks=[pytest.mark.slow] if name == "Generation" else [])
+            for name in SMALLEST
+        ],
+        rows=3,
+    ),
+)
 def test_the_answer_reads_each_field_of_its_question(name, monkeypatch):
     verb, targets, options = SMALLEST[name]
     kind = Entry(verb, COMMAND).kinds()[name]

@@ -1,5 +1,7 @@
 """CI's cases execute every statement of the handlers that the specified readings can reach."""
 
+import pytest
+
 from formal.lines import missed
 from formal.selection import CI_CASES
 
@@ -47,6 +49,7 @@ UNREACHABLE = {
 }
 
 
+@pytest.mark.slow
 def test_exactly_the_unreachable_statements_are_missed():
     excused = [entry for entries in UNREACHABLE.values() for entry in entries]
     statements = list(missed(CI_CASES))

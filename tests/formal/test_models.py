@@ -15,7 +15,13 @@ def test_every_model_has_an_outcome_here_and_a_row_in_the_readme():
 
 
 @pytest.mark.usefixtures("tlc_jar")
-@pytest.mark.parametrize(("model", "outcome"), OUTCOMES.items())
+@pytest.mark.parametrize(
+    ("model", "outcome"),
+    [
+        pytest.param(model, outcome, marks=[] if model == "LostEvent" else [pytest.mark.slow])
+        for model, outcome in OUTCOMES.items()
+    ],
+)
 def test_tlc_gives_the_stated_outcome(model, outcome):
     output = tlc.run([model])
     assert tlc.violation(output) == outcome

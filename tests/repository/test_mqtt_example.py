@@ -192,6 +192,7 @@ def test_the_replies_are_those_of_mosquitto(name, level):
     assert on_example(SCRIPTS[name], level) == on_mosquitto(SCRIPTS[name], level)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("mosquitto")
 def test_a_silent_client_is_dropped_as_by_mosquitto():
     script = "a connect; a sub w=0; b connect will silent"
@@ -328,7 +329,7 @@ def test_qos_0_may_not_always_lose_it(tmp_path):
         check(model, deviations=0).assert_holds()
 
 
-@pytest.mark.parametrize("role", ["receiver", "sender"])
+@pytest.mark.parametrize("role", [pytest.param("receiver", marks=pytest.mark.slow), "sender"])
 def test_the_written_example_passes(tmp_path, role):
     written = roamcheck("init", "--example", "mqtt", cwd=tmp_path)
     assert {path.name for path in tmp_path.iterdir()} == {"mqtt_client.py", "mqtt_server.py"}

@@ -41,6 +41,7 @@ def arguments_on(date, script):
     return subprocess.check_output(["sh", "-c", stubs + script], text=True).split()
 
 
+@pytest.mark.slow
 @pytest.mark.xdist_group("spark")
 def test_the_nightly_job_gates_compares_and_repeats_a_failure(tmp_path):
     section = GUIDE.read_text(encoding="utf-8").split("## A nightly job")[1].split("\n## ")[0]

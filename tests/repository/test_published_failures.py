@@ -70,6 +70,7 @@ def test_the_same_check_passes_without_the_cause(name, correction, tmp_path):
     assert roamcheck("check", str(EXAMPLES / model), *options, cwd=tmp_path).returncode == 0
 
 
+@pytest.mark.slow
 def test_init_suggests_hunts_that_find_and_fix_the_loop_of_aodvv2(tmp_path):
     written = roamcheck("init", "--example", "aodvv2", cwd=tmp_path)
     broken, fixed = (shlex.split(line)[1:] for line in written.stdout.splitlines()[1:])

@@ -33,7 +33,7 @@ def documented(library):
     ("library", "violation"),
     [
         ("gmqtt", "no_duplicate is violated: [b'1', b'1'] arrived"),
-        ("zmqtt", "no_loss is violated: only [b'2'] arrived"),
+        pytest.param("zmqtt", "no_loss is violated: only [b'2'] arrived", marks=pytest.mark.slow),
         ("aiomqtt", "in_order is violated: [b'2', b'1'] arrived"),
         ("broadcaster", "hears is violated"),
     ],

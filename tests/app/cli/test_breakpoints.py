@@ -127,6 +127,7 @@ def test_stepping_stays_in_the_users_code_and_passes_an_await(program):
     assert all("model.py(" in line for line in frames)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("commands", [["q", "p 6 * 7"], []])
 def test_quitting_or_the_end_of_the_input_ends_cleanly(program, commands):
     output = debugged(program, *commands)
@@ -171,6 +172,7 @@ def test_a_search_skips_a_breakpoint_and_says_so(tmp_path, command):
     assert result.stderr.count(f"breakpoint() at {command}ed.py:11 is skipped") == 1
 
 
+@pytest.mark.slow
 def test_waiting_at_a_terminal_is_no_timeout(program):
     ours, theirs = pty.openpty()
     command = [sys.executable, "-m", "roamcheck", *REPLAY]

@@ -15,6 +15,7 @@ from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.properties import PROPERTIES
 from support.commands import roamcheck
+from support.tables import sample
 
 TRACES = Path(__file__).parents[3] / "traces"
 VARIANT = """\
@@ -32,7 +33,9 @@ protocol = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer}, alway
 """
 
 
-@pytest.mark.parametrize("path", sorted(TRACES.glob("*.jsonl")), ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "path", sample(sorted(TRACES.glob("*.jsonl")), rows=12), ids=lambda path: path.stem
+)
 def test_the_text_has_every_step_its_algorithm_and_the_pages_critical_step(path):
     trace = replay(path)
     text = trace.text()

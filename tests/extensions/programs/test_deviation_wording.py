@@ -61,6 +61,7 @@ def reported(tmp_path_factory):
     return json.loads(done.stdout)["properties"]["calm"]
 
 
+@pytest.mark.slow
 def test_replay_tells_the_same_story_and_can_unfold_it(reported):
     (deviation,) = reported["deviations"]
     folded = roamcheck("replay", reported["trace"], "--model", MODEL).stdout

@@ -112,6 +112,7 @@ def kinds_of(result):
     return [str(each.kind) for each in result.findings[0].trace.deviations]
 
 
+@pytest.mark.slow
 def test_a_bug_that_needs_five_nodes_and_one_delay(monkeypatch):
     monkeypatch.setattr(slow_path, "SHRINKING_TRIES", 4)
     monkeypatch.setattr(slow_path, "GRAPHS_PER_SIZE", 1)

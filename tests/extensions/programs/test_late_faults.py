@@ -69,7 +69,7 @@ def copies(size, beats=False, **keywords):
     return model
 
 
-@pytest.mark.parametrize("beats", [False, True])
+@pytest.mark.parametrize("beats", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_a_second_crash_falls_late_in_a_long_recovery(beats):
     result = hunt(copies(20, beats, always=[is_intact]), nodes=2, examples=60, first=True)
     assert [str(each.kind) for each in result.findings[0].trace.deviations] == ["fault", "fault"]

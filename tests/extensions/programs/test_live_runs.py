@@ -66,7 +66,7 @@ def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repe
     "options",
     [
         {},
-        {"every_step": [grows]},
+        pytest.param({"every_step": [grows]}, marks=pytest.mark.slow),
         pytest.param({"constraint": sampled.few}, marks=pytest.mark.slow),
     ],
 )
@@ -115,7 +115,7 @@ def test_a_refusal_late_in_a_run_ends_the_search(tmp_path):
     assert not (tmp_path / "touched").exists()
 
 
-@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize("strategy", sample_rows(STRATEGIES, rows=1))
 def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
     model = tmp_path / "model.py"
     with open(sampled.__file__, encoding="utf-8") as file:

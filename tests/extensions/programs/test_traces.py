@@ -382,7 +382,7 @@ class Talker(Program):
     "faults",
     [
         pytest.param({"disconnects": 1, "crashes": 1}, marks=pytest.mark.slow),
-        {"partitions": 1},
+        pytest.param({"partitions": 1}, marks=pytest.mark.slow),
         {"latency": 1},
     ],
     ids=str,

@@ -69,6 +69,7 @@ def test_a_trace_replays_with_its_wider_bounds(tmp_path):
     assert roamcheck("replay", tmp_path / "long.jsonl", "--model", f"{FILE}:moves").returncode == 0
 
 
+@pytest.mark.slow
 def test_a_hunt_and_a_report_name_a_far_limit(tmp_path):
     target = f"{FILE}:one_seat_ok"
     found = hunt(target, nodes=2, examples=5, workers=1).to_json()
@@ -83,6 +84,7 @@ def test_a_hunt_and_a_report_name_a_far_limit(tmp_path):
 ON_SPARK = pytest.param("local[2]", marks=[pytest.mark.slow, pytest.mark.xdist_group("spark")])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("master", ["none", ON_SPARK])
 def test_workers_and_a_sweep_agree(master, tmp_path):
     target = f"{FILE}:frozen"

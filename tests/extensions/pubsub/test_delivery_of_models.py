@@ -16,6 +16,7 @@ from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.nodes.errors import UsageError
 from roamcheck.pubsub import delivery
 from support.commands import roamcheck
+from support.tables import sample
 
 MODELS = Path(__file__).with_name("pubsub_lossy.py")
 SMALLEST = {"brokers": 1, "subscribers": 1, "moves": 0, "events": 4, "loss": 0}
@@ -48,21 +49,32 @@ def total(rows, column):
 
 @pytest.mark.parametrize(
     ("model", "options", "expected"),
-    [
-        ("hidden", {"brokers": 3, "subscribers": 2}, {"delivered": 8, "sent": 16, "warnings": []}),
-        ("direct", {"brokers": 2}, {"delivered": 4, "sent": 8}),
-        ("act", {}, {"delivered": 4}),
-        ("swap", {"events": 2}, {"delivered": 2, "reordered": 1}),
-        ("defer", {"events": 2}, {"delivered": 0, "sent": 2, "restless": False}),
-        ("defer", {"events": 2, "params": {"order": ["any"]}}, {"delivered": 2, "reordered": 0}),
-        # Three copies travel together, so the first acknowledgement comes after 20 ms.
-        ("retry", {}, {"duplicates": 8, "sent": 24}),
-        ("retry", {"params": {"latency": [0.02]}}, {"duplicates": 12, "sent": 32}),
-        ("beacon", {}, {"sent": 4 + 4 * 4, "restless": False}),
-        ("beacon", {"pause": 0}, {"sent": 4}),
-        ("beacon", {"pause": 200, "events": 1}, {"sent": 1 + 800, "restless": False}),
-        ("polite", {"moves": 3}, {"sent": 3}),
-    ],
+    sample(
+        [
+            (
+                "hidden",
+                {"brokers": 3, "subscribers": 2},
+                {"delivered": 8, "sent": 16, "warnings": []},
+            ),
+            ("direct", {"brokers": 2}, {"delivered": 4, "sent": 8}),
+            ("act", {}, {"delivered": 4}),
+            ("swap", {"events": 2}, {"delivered": 2, "reordered": 1}),
+            ("defer", {"events": 2}, {"delivered": 0, "sent": 2, "restless": False}),
+            (
+                "defer",
+                {"events": 2, "params": {"order": ["any"]}},
+                {"delivered": 2, "reordered": 0},
+            ),
+            # Three copies travel together, so the first acknowledgement comes after 20 ms.
+            ("retry", {}, {"duplicates": 8, "sent": 24}),
+            ("retry", {"params": {"latency": [0.02]}}, {"duplicates": 12, "sent": 32}),
+            ("beacon", {}, {"sent": 4 + 4 * 4, "restless": False}),
+            ("beacon", {"pause": 0}, {"sent": 4}),
+            ("beacon", {"pause": 200, "events": 1}, {"sent": 1 + 800, "restless": False}),
+            ("polite", {"moves": 3}, {"sent": 3}),
+        ],
+        rows=5,
+    ),
 )
 def test_counts_without_loss(model, options, expected):
     (row,) = measure(model, **options)

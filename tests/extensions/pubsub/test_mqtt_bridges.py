@@ -229,6 +229,7 @@ def test_the_model_delivers_the_expected_events(qos, script):
     assert Player(ModelBrokers(qos)).play(script) == EXPECTED[qos, script]
 
 
+@pytest.mark.slow
 @pytest.mark.needs("mosquitto")
 def test_bridged_mosquittos_deliver_the_same_events():
     def play(case):

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from roamcheck import check, hunt, pubsub
 from roamcheck.checker.counterexamples.traces.conclusion import displayed_violation
 
@@ -45,6 +47,7 @@ def test_trees_and_drawn_graphs_get_no_warning():
     assert not hunt(protocol, nodes="3-4", examples=30).warnings
 
 
+@pytest.mark.slow
 def test_only_unset_bounds_get_a_note():
     def has_note(model, **params):
         result = hunt(model, nodes=2, examples=2, properties=["no_duplicate"], params=params)

@@ -202,6 +202,7 @@ def restless(number):
     return f"route{number}"
 
 
+@pytest.mark.slow
 def test_the_middle_of_a_long_calm_phase_keeps_only_changes_of_truth():
     trace = run(network(restless, goal=lambda b: b.value == "route30"), length=300)
     text = str(trace)

@@ -128,7 +128,11 @@ def test_a_loss_can_come_anywhere_after_the_last_move(kind):
 
 @pytest.mark.parametrize(
     "faults",
-    [{"losses": 2, **SILENT}, {"repeats": 2}, {"losses": 1, "repeats": 1, **SILENT}],
+    [
+        {"losses": 2, **SILENT},
+        {"repeats": 2},
+        pytest.param({"losses": 1, "repeats": 1, **SILENT}, marks=pytest.mark.slow),
+    ],
     ids=["losses", "repeats", "both"],
 )
 def test_two_faults_can_come_in_any_order(faults):

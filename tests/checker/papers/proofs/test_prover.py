@@ -422,6 +422,8 @@ def test_prove_rejects_bad_input_in_one_line(args, message):
 
 # A proof takes up to a minute, so each protocol gets one set of readings, and each family both.
 AMENDED = ("phoenix", "modular", "mft-pubsub-2023")
+# CI proves the repair and the small protocols. The tests of mutants guard against false proofs.
+COSTLY = ("modular-2016", "modular", "mft-pubsub", "mft-pubsub-2023")
 
 
 @pytest.fixture(scope="module")
@@ -432,7 +434,14 @@ def shared_prover():
 
 @pytest.mark.parametrize(
     ("protocol", "readings"),
-    [(protocol, "amended" if protocol in AMENDED else "printed") for protocol in PROTOCOLS],
+    [
+        pytest.param(
+            protocol,
+            "amended" if protocol in AMENDED else "printed",
+            marks=[pytest.mark.slow] if protocol in COSTLY else [],
+        )
+        for protocol in PROTOCOLS
+    ],
 )
 def test_every_applicable_property_is_proved_or_violated(protocol, readings, shared_prover):
     for proof in shared_prover.prove(protocol, *select_readings(readings, {}, protocol)):

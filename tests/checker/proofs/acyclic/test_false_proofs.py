@@ -7,6 +7,7 @@ from roamcheck.checker.proofs.acyclic.answers import NOT_PROVED, PROVED
 from roamcheck.checker.proofs.acyclic.forms import Forms
 from roamcheck.checker.proofs.acyclic.induction import NOT_LOWER, RISES
 from roamcheck.checker.proofs.acyclic.proving import prove_alone
+from support.tables import sample
 
 MODEL = """
 import collections, functools, json, math, operator
@@ -169,22 +170,25 @@ def test_an_exception_of_the_prover_deletes_no_step(prove, monkeypatch):
 
 @pytest.mark.parametrize(
     "parts",
-    [
-        {"lost": f"if other == self.via: {POISON.format(1)}; {ADVERTISE}"},
-        {"bug": "math.isinf(hops)"},
-        {"listens": "True"},
-        {"listens": "True", "lost": ADVERTISE},
-        {"default": "None", "graph": MAP},
-        {"extra": "Error()"},
-        {"setting": "Reset(True)"},
-        {"setting": "Loadable()"},
-        {"setting": "Box(len(graph))"},  # as advised instead of `Box.size = len(graph)`
-        {"setting": "'n78'"},
-        {"setting": "{*graph}", "lost": "self.broadcast(self.setting, (0, 0, self.setting))"},
-        {"init": "self.a = Entry()", "lost": "self.a.expire()"},
-        {"init": "self.a = self.b = Entry()"},
-        {"bug": "seq % 2 // 0"},
-    ],
+    sample(
+        [
+            {"lost": f"if other == self.via: {POISON.format(1)}; {ADVERTISE}"},
+            {"bug": "math.isinf(hops)"},
+            {"listens": "True"},
+            {"listens": "True", "lost": ADVERTISE},
+            {"default": "None", "graph": MAP},
+            {"extra": "Error()"},
+            {"setting": "Reset(True)"},
+            {"setting": "Loadable()"},
+            {"setting": "Box(len(graph))"},  # as advised instead of `Box.size = len(graph)`
+            {"setting": "'n78'"},
+            {"setting": "{*graph}", "lost": "self.broadcast(self.setting, (0, 0, self.setting))"},
+            {"init": "self.a = Entry()", "lost": "self.a.expire()"},
+            {"init": "self.a = self.b = Entry()"},
+            {"bug": "seq % 2 // 0"},
+        ],
+        rows=5,
+    ),
     ids=str,
 )
 def test_a_correct_router_is_proved(prove, parts):

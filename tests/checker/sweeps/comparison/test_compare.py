@@ -99,6 +99,7 @@ def test_doing_nothing_breaks_scenarios_whose_traces_replay(monkeypatch):
     assert all(len(line) <= 80 for line in lines if "help:" not in line)
 
 
+@pytest.mark.slow
 def test_found_scenarios_are_saved_for_a_check_and_for_the_next_comparison():
     done = compare("drops.py", "-v")
     first = record()
@@ -123,6 +124,7 @@ def test_a_break_that_the_base_fails_too_is_qualified_everywhere():
     assert all("mft-pubsub also fails" in text for text in (done.stdout, *files))
 
 
+@pytest.mark.slow
 def test_the_suggested_check_decides_a_scenario_with_too_many_states(monkeypatch):
     monkeypatch.setattr(stages, "LISTED_STATES", 2)
     done = compare("unsent.py", "--scenarios=client-then-broker")
@@ -187,6 +189,7 @@ def test_a_protocol_without_some_moves_is_never_better():
     assert result.exit_code == 1
 
 
+@pytest.mark.slow
 def test_a_stopped_comparison_is_undecided_and_resumes_to_the_same_record():
     def press_ctrl_c(text):
         if text.startswith("pairs") and "shrink" in text:

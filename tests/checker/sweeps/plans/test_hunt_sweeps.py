@@ -106,6 +106,7 @@ def test_a_seed_counts_against_every_property_that_it_violates(tmp_path):
         assert api.replay(tmp_path / traces[name]).property == name
 
 
+@pytest.mark.slow
 def test_resume_with_more_seeds_and_gaps_gives_the_same_results(finished, tmp_path):
     hunt(tmp_path, "--seeds=19")
     # A kill on Spark leaves gaps, since tasks end in any order.

@@ -155,6 +155,7 @@ def test_api_refuses_keywords_without_a_meaning(keywords):
 class TestOnSpark:
     pytestmark = CLUSTER_MARKS
 
+    @pytest.mark.slow
     def test_rows_are_those_without_spark_and_the_guards_work(self):
         Path("pure.py").write_text(VARIANT.format("pass"))
         Path("impure.py").write_text(VARIANT.format("calls.append(1)"))

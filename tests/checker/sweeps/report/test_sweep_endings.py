@@ -87,9 +87,9 @@ def sweep(words):
         ("model.py:drawn --nodes=2-3 --seeds=2 --set=n=9", "FAILED", 1),
         ("model.py:drawn --nodes=2 --concurrent-moves=1 --set=n=9", "FAILED", 1),
         ("model.py:program --deviations=1", "FAILED", 1),
-        ("client-then-broker", "FAILED", 1),
+        pytest.param("client-then-broker", "FAILED", 1, marks=pytest.mark.slow),
         ("broker-migration --protocol=phoenix", "UNDECIDED", 0),  # which does not apply
-        (f"{HUNT} --kinds=migrate", "FAILED", 1),
+        pytest.param(f"{HUNT} --kinds=migrate", "FAILED", 1, marks=pytest.mark.slow),
     ],
 )
 def test_each_step_leads_to_the_next(words, word, code):

@@ -48,6 +48,7 @@ def test_resumed_evaluation_repeats_only_the_unfinished_run(
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 3
 
 
+@pytest.mark.slow
 def test_resumed_evaluation_restores_its_derived_files(tmp_path: Path) -> None:
     options = ("C2", *SMALL, "--protocols", "mft-pubsub,aodv", "--master", "none")
     first = evaluate(*options, "--json", "-", cwd=tmp_path)

@@ -313,7 +313,9 @@ def test_workers_agree_on_a_property_that_writes():
     assert [each.origin() for each in one] == [each.origin() for each in two] != []
 
 
-@pytest.mark.parametrize("example", ["babel", "routing", "pubsub"])
+@pytest.mark.parametrize(
+    "example", ["babel", "routing", pytest.param("pubsub", marks=pytest.mark.slow)]
+)
 def test_steps_in_place_give_the_runs_of_the_compilers_steps(example, monkeypatch, pytestconfig):
     model = pytestconfig.rootpath / "examples" / "classes" / f"{example}.py"
     in_place = runs_of(model, range(4), nodes=7)

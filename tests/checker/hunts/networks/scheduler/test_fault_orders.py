@@ -3,6 +3,8 @@
 `test_reach.py` compares histories. Most of these hunts also shrink and confirm their failures.
 """
 
+from itertools import islice
+
 import pytest
 
 from roamcheck import IN_RANGE, LinkDown, Network, Node, hunt, pubsub
@@ -291,5 +293,6 @@ def test_a_session_is_often_taken_over():
     system = settings.system(settings.sample(2))
     hunter = FastHunter(settings, system)
     with system.imports():
-        failing = sum(bool(hunter.run(seed, sizes).failures) for seed in range(500))
-    assert failing >= 8  # about 19 are expected, and 3 if no pause aims at a takeover
+        failing = (seed for seed in range(500) if hunter.run(seed, sizes).failures)
+        # About 19 are expected, and 3 if no pause aims at a takeover.
+        assert len([*islice(failing, 8)]) == 8

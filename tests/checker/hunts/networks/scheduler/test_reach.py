@@ -19,16 +19,17 @@ from support.probes import PROBES
 MAX_RUNS = 100_000
 # This is drawn within MAX_RUNS, but only after minutes.
 TOO_RARE = {"tcp late_accepts, timed": {("race", ("deliver", "learn"))}}
-# One for each way in which a driver has excluded a history, and for each kind of link.
+# One for each way in which a driver has excluded a history, and for each kind of link. A costly
+# probe is left out if `test_fault_orders.py` has a test of the same hole.
 IN_CI = (
-    *("a crash", "crashes", "crashes, timed", "partitions", "partitions, timed"),
+    *("a crash", "crashes", "partitions", "partitions, timed"),
     *("a crash and a partition", "a crash and a loss, timed", "disconnects", "links, timed"),
     *("a loss and a duplicate in a burst, timed", "losses in a burst, timed", "duplicates"),
     *("beats", "a link among beats, timed", "a link in a stream, timed", "early_timeouts"),
     *("a cut handler", "return_lost, timed", "synchronous crashes, timed", "capacity"),
     *("tcp crashes", "tcp partitions", "tcp connections, timed", "concurrent_moves", "on_rest"),
     "synchronous cuts",
-    *("client-move", "migrate", "reconnect, timed", "radio_losses, timed"),
+    *("client-move", "migrate"),
 )
 
 

@@ -14,13 +14,14 @@ import ast
 import linecache
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cached_property, partial, partialmethod, singledispatchmethod
 from inspect import getattr_static, unwrap
 from itertools import groupby, islice
 from os.path import basename
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
+
+from roamcheck.nodes.support.inspection import closure_of
 
 from .analysis.bytecode import global_names, nested_code
 from .analysis.origins import Origin, module_origin, origin_of
@@ -309,9 +310,7 @@ class CallSearch:
         names = code_names(code)
         self.mention(names, mentioned_globals(function).values())
         self.queue += [function.__defaults__, function.__kwdefaults__]
-        for cell in function.__closure__ or ():
-            with suppress(ValueError):  # an unbound variable
-                self.queue.append(cell.cell_contents)
+        self.queue += closure_of(function).values()
         if "getattr" in names:
             self.prefixes.update(name_prefixes(code))
         if "super" in names:

@@ -8,7 +8,6 @@ the model's constants. A wrong answer changes only how far a failure is shrunk, 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType
 from typing import Any
@@ -16,6 +15,7 @@ from typing import Any
 from roamcheck.model.compiler.predicates.properties import required_parameters
 from roamcheck.model.compiler.user_code import property_functions
 from roamcheck.model.network import Network, kind_of
+from roamcheck.nodes.support.inspection import closure_of
 
 from .adjacency import Graph
 
@@ -50,9 +50,7 @@ def mentioned_by(value: type | FunctionType) -> Iterator[object]:
         return
     yield from value.__defaults__ or ()
     yield from (value.__kwdefaults__ or {}).values()
-    for cell in value.__closure__ or ():
-        with suppress(ValueError):  # an empty cell raises
-            yield cell.cell_contents
+    yield from closure_of(value).values()
     yield from constants(value.__code__, value.__globals__)
 
 

@@ -20,6 +20,7 @@ from typing import Any
 from roamcheck.nodes.analysis.bytecode import imports
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code, top_level
 from roamcheck.nodes.snapshot import Packet, Snapshot, node_class
+from roamcheck.nodes.support.inspection import closure_of
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical, is_standard
 
 
@@ -140,9 +141,7 @@ def function_referents(function: FunctionType) -> Iterator[Any]:
     scopes = function.__globals__, vars(builtins)
     values = [scope[name] for scope in scopes for name in names if name in scope]
     values += function.__defaults__, function.__kwdefaults__
-    for cell in function.__closure__ or ():
-        with suppress(ValueError):  # an unbound variable
-            values.append(cell.cell_contents)
+    values += closure_of(function).values()
     values += local_imports(codes, function.__globals__.get("__package__"))
     modules = set()
     for value in values:  # the list grows during the loop

@@ -16,6 +16,7 @@ from types import FunctionType, MethodType
 from typing import Any
 
 from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.inspection import closure_of
 
 MAX_WRAPPERS = 8
 
@@ -73,11 +74,8 @@ def wrapped(function: Any, positional: int, event: str) -> Iterator[tuple[Any, i
     elif isinstance(function, MethodType):  # its object may be a class-based decorator
         held = [function.__self__]
     elif isinstance(function, FunctionType):
-        for name, cell in zip(
-            function.__code__.co_freevars, function.__closure__ or (), strict=True
-        ):
-            with suppress(ValueError, AttributeError):  # an empty cell, or no inherited handler
-                value = cell.cell_contents
+        for name, value in closure_of(function).items():
+            with suppress(AttributeError):  # no inherited handler
                 # An override that calls `super()` is a wrapper too.
                 if name == "__class__":
                     value = getattr(super(value, value), event)

@@ -14,12 +14,13 @@ import builtins
 import re
 from abc import ABCMeta
 from collections.abc import Iterator
-from contextlib import suppress
 from dis import Bytecode, Instruction, hasfree, hasjabs, hasjrel, haslocal, stack_effect
 from functools import reduce
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
+
+from roamcheck.nodes.support.inspection import closure_of
 
 from .node_shapes import (
     METHOD_RESULTS,
@@ -99,9 +100,7 @@ class NodeFlow:
             raise Escapes
         code = function.__code__
         variables = bind(code, arguments, keywords)
-        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-            with suppress(ValueError):  # an unbound variable
-                variables[name] = Known(cell.cell_contents)
+        variables |= {name: Known(value) for name, value in closure_of(function).items()}
         return self.run(code, variables, vars(builtins) | function.__globals__)
 
     def run(self, code: CodeType, variables: Variables, namespace: dict[str, Any]) -> Shape:

@@ -14,7 +14,6 @@ the assertion passed. In `answered`, no assertion follows, so None may well mean
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from dis import Bytecode, Instruction, hasjrel
 from functools import lru_cache, partial
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static, unwrap
@@ -23,6 +22,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import warn
+from roamcheck.nodes.support.inspection import closure_of
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .bytecode import CONSTANT_LOADS
@@ -125,9 +125,7 @@ def asserting_names(
     """Return the names in `function` that refer to helpers which assert and return nothing."""
     code = function.__code__
     variables = {n: function.__globals__[n] for n in code.co_names if n in function.__globals__}
-    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
-        with suppress(ValueError):  # the variable has no value yet
-            variables[name] = cell.cell_contents
+    variables |= closure_of(function)
     owners = [*variables.values(), *classes]
     names = set()
     for name in (*code.co_names, *code.co_freevars):

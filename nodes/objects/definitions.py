@@ -7,14 +7,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from functools import cached_property, partial
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import global_names, nested_code
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code
-from roamcheck.nodes.support.inspection import contents_of, is_a, stored_attribute
+from roamcheck.nodes.support.inspection import closure_of, contents_of, is_a, stored_attribute
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical_key
 
 Scope = Callable[[Any], bool]
@@ -95,9 +94,7 @@ def function_references(function: FunctionType, enters: Scope) -> Iterator[tuple
 
     If `enters(function)` is true, also yield the globals that it reads.
     """
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        with suppress(ValueError):  # an unbound variable
-            yield name, cell.cell_contents
+    yield from closure_of(function).items()
     yield from enumerate(function.__defaults__ or ())
     yield from sorted((function.__kwdefaults__ or {}).items())
     if enters(function):

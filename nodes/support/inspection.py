@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
 from threading import local
 from types import (
@@ -80,6 +81,15 @@ def unwrapped(function: object) -> Any:
         seen.add(id(function))
         function = stored_attribute(function, "__wrapped__", function)
     return function
+
+
+def closure_of(function: FunctionType) -> dict[str, Any]:
+    """Return the variables that a function has captured, by name, without the unbound ones."""
+    variables = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # the variable has no value yet
+            variables[name] = cell.cell_contents
+    return variables
 
 
 def tuple_fields(kind: type) -> tuple[str, ...]:

@@ -44,6 +44,7 @@ from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.support.class_caches import class_cache, on_forget
 from roamcheck.nodes.support.inspection import (
+    closure_of,
     dict_reader,
     is_a,
     is_dataclass_type,
@@ -407,10 +408,7 @@ def _captured(value: Any) -> str:
     """Encode a function's scalar defaults and captured values, which tell closures apart."""
     if not is_a(value, FunctionType):
         return ""
-    parts = [*(value.__defaults__ or ())]
-    for cell in value.__closure__ or ():
-        with suppress(ValueError):  # an unbound variable
-            parts.append(cell.cell_contents)
+    parts = [*(value.__defaults__ or ()), *closure_of(value).values()]
     return _sequence(part for part in parts if type(part) in SCALARS)
 
 

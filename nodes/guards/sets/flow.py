@@ -35,6 +35,7 @@ from roamcheck.nodes.analysis.syntax_trees import Def, Function
 from roamcheck.nodes.analysis.usage import Iteration, Usage
 from roamcheck.nodes.guards.reachability import Scan, defaults
 from roamcheck.nodes.support.inspection import (
+    closure_of,
     is_a,
     is_dataclass_type,
     is_routine,
@@ -300,11 +301,7 @@ class SetFlow:
 def captured_by(function: FunctionType) -> Iterable[tuple[str, object]]:
     """Yield the name and value of each default and closure variable."""
     yield from defaults(function)
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        try:
-            yield name, cell.cell_contents
-        except ValueError:  # an unbound variable
-            continue
+    yield from closure_of(function).items()
 
 
 class Body:

@@ -26,7 +26,7 @@ from types import CodeType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
 from .origins import Origin, origin_of
-from .syntax_trees import Definition, definitions
+from .syntax_trees import Definition, definitions, is_text
 
 Scope = dict[str, Any]
 Named = tuple[tuple[str, Any], ...]  # source texts, each with its value
@@ -120,11 +120,6 @@ def names_in(tree: ast.AST) -> list[str]:
 
 def is_literal(tree: ast.expr) -> bool:
     return not names_in(tree)
-
-
-def is_text(tree: ast.expr) -> bool:
-    is_string = isinstance(tree, ast.Constant) and isinstance(tree.value, str)
-    return is_string or isinstance(tree, ast.JoinedStr)
 
 
 class Site(NamedTuple):

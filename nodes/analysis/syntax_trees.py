@@ -49,6 +49,11 @@ class Function:
         return scope
 
 
+def is_text(tree: ast.expr) -> bool:
+    is_string = isinstance(tree, ast.Constant) and isinstance(tree.value, str)
+    return is_string or isinstance(tree, ast.JoinedStr)
+
+
 def callable_name(code: CodeType) -> str:
     """Return the name by which a function is called. For a constructor, that is its class's."""
     is_constructor = code.co_name in ("__init__", "__post_init__", "__new__")

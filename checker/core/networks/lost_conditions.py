@@ -23,7 +23,7 @@ from roamcheck.model.compiler.predicates.properties import (
     required_parameters,
 )
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
-from roamcheck.nodes.analysis.syntax_trees import Function, parse_functions
+from roamcheck.nodes.analysis.syntax_trees import Function, is_text, parse_functions
 from roamcheck.nodes.guards.lint import Mentions, returned_values
 from roamcheck.nodes.snapshot import node_class
 
@@ -130,8 +130,3 @@ def is_condition(value: ast.expr) -> bool:
 
 def may_be_true(value: ast.expr) -> bool:
     return is_condition(value) or (isinstance(value, ast.Constant) and value.value is True)
-
-
-def is_text(value: ast.expr) -> bool:
-    is_literal = isinstance(value, ast.Constant) and isinstance(value.value, str)
-    return is_literal or isinstance(value, ast.JoinedStr)

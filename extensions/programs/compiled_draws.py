@@ -19,11 +19,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
 from pkgutil import resolve_name
 from types import BuiltinFunctionType, FrameType, MethodDescriptorType, ModuleType
 from typing import Any
 
+from roamcheck.nodes.analysis.bytecode import SUSPENDS
 from roamcheck.nodes.analysis.origins import (
     Origin,
     is_roamcheck,
@@ -45,7 +45,6 @@ CONFIRMATIONS = 4  # runs that must agree, since a small draw may repeat by chan
 MAX_CONSTANT = 80  # the most characters that a constant in a proposed stub may have
 COMPILED = (BuiltinFunctionType, MethodDescriptorType)
 CONSTANT = "lambda node, *_, value="  # the start of a stub that returns a constant
-SUSPENDS = CO_COROUTINE | CO_ASYNC_GENERATOR | CO_GENERATOR
 # Known stubs for `cryptography`, keyed by the end of a function's dotted name. In a stub, "{0}"
 # stands for the function's class or module, and "{1}" for its full name.
 KEY_BYTES = {"X25519": 32, "Ed25519": 32, "X448": 56, "Ed448": 57}

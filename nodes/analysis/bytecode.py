@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dis import EXTENDED_ARG, get_instructions, opmap
 from functools import lru_cache
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
 from types import CodeType
 
 LOAD_GLOBAL = opmap["LOAD_GLOBAL"]
 STORE_ATTR = opmap["STORE_ATTR"]
 OTHER_GLOBAL_OPCODES = {opmap[name] for name in ("STORE_GLOBAL", "DELETE_GLOBAL", "LOAD_NAME")}
 CONSTANT_LOADS = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
+SUSPENDS = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR  # a call does not yet run the body
 
 
 def nested_code(code: CodeType) -> Iterator[CodeType]:

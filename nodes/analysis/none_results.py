@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dis import Bytecode, Instruction, hasjrel
 from functools import lru_cache, partial
-from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static, unwrap
+from inspect import getattr_static, unwrap
 from types import CodeType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
@@ -25,7 +25,7 @@ from roamcheck.nodes.mutation import warn
 from roamcheck.nodes.support.inspection import closure_of
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .bytecode import CONSTANT_LOADS
+from .bytecode import CONSTANT_LOADS, SUSPENDS
 from .node_flow import ENDS_BLOCK
 from .origins import is_user_path
 from .tracing import started_frames
@@ -34,7 +34,6 @@ RETURNS = ("RETURN_VALUE", "RETURN_CONST")
 # Instructions that may lie between a result and its `return`, to leave a loop or a conditional.
 KEEPS_RESULT = ("SWAP", "POP_TOP", "POP_ITER", "NOP", "EXTENDED_ARG", "JUMP_FORWARD")
 MAKES_TEXT = ("BUILD_STRING", "FORMAT_VALUE", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC")
-DEFERS_BODY = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR
 MAX_DEPTH = 4  # of helpers that call helpers
 
 
@@ -145,7 +144,7 @@ def asserting_names(
 def only_asserts(function: Any, classes: Sequence[type], callers: tuple[Any, ...]) -> bool:
     """Return whether a function contains an assertion and always returns None."""
     code = function.__code__
-    if function in callers or len(callers) > MAX_DEPTH or code.co_flags & DEFERS_BODY:
+    if function in callers or len(callers) > MAX_DEPTH or code.co_flags & SUSPENDS:
         return False
     flow = ControlFlow(code, asserting_names(function, classes, callers))
     return bool(flow.asserts) and all(kinds <= {"None"} for kinds in flow.returns().values())

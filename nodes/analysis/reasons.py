@@ -20,18 +20,18 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from functools import lru_cache, partial
-from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, getattr_static
+from inspect import getattr_static
 from itertools import count, pairwise
 from types import CodeType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
+from .bytecode import SUSPENDS
 from .origins import Origin, origin_of
 from .syntax_trees import Definition, definitions, is_text
 
 Scope = dict[str, Any]
 Named = tuple[tuple[str, Any], ...]  # source texts, each with its value
 PROBE = "__probe__"
-SUSPENDS = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR
 
 
 class Reason(NamedTuple):

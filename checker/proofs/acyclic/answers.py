@@ -54,10 +54,6 @@ class Verdict:
     is_rank_guessed: bool = False
     lacks_hop: bool = False  # whether no node had a next hop in the prover's random runs
 
-    @property
-    def may_raise(self) -> bool:
-        return bool(self.raising) or self.exception is not None
-
     def retract(self) -> None:
         self.answer = NOT_PROVED
         self.peers = self.rank = None

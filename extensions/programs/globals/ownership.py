@@ -395,7 +395,6 @@ class OwnGlobals(SharedState):
     @override
     def assign_turn(self, watch: Watch) -> None:
         """Do nothing: every watch is compared after every call, so none needs a schedule."""
-        pass
 
     # ---- changes outside steps -------------------------------------------------------------------
 

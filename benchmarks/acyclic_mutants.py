@@ -25,7 +25,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from roamcheck import hunt
-from roamcheck.checker.proofs.acyclic.proving import prove_alone
+from roamcheck.checker.proofs.acyclic.proving import prove_model
 
 ROOT = Path(__file__).parent.parent
 RANKED = ROOT / "benchmarks" / "models" / "ranked.py"
@@ -119,7 +119,8 @@ def draw(count: int, seed: int) -> list[Mutant]:
 
 def proof_of(target: str) -> str:
     # A second opinion would cover for a false proof, and our own hunt follows anyway.
-    return next(each.answer for each in prove_alone(target).verdicts if each.name == "loop_free")
+    proof = prove_model(target, is_examined=False)
+    return next(each.answer for each in proof.verdicts if each.name == "loop_free")
 
 
 def hunt_of(target: str) -> str:

@@ -83,20 +83,10 @@ def silenced() -> Iterator[None]:
         logger.handle = handle
 
 
-def prove_model(target: Any, **options: Any) -> ModelProof:
-    """Return the answers after a second opinion. `options` are those of `answers_for`."""
-    return answers_for(target, is_examined=True, **options)
-
-
-def prove_alone(target: Any, **options: Any) -> ModelProof:
-    """Return the answers without a second opinion. Tests use this to expose the prover's bugs."""
-    return answers_for(target, is_examined=False, **options)
-
-
-def answers_for(
+def prove_model(
     target: Any,
     *,
-    is_examined: bool,
+    is_examined: bool = True,
     graph: object = None,
     params: Mapping[str, object] | None = None,
     peers: int | None = None,
@@ -104,6 +94,8 @@ def answers_for(
     **options: Any,
 ) -> ModelProof:
     """Return a verdict for each `acyclic` property. Raises UsageError and ModelError.
+
+    `is_examined` adds a second opinion. Tests turn it off to expose the prover's bugs.
 
     After Ctrl-C, the result has the bounds reached so far. `progress` gets a line about once a
     second. `options` are passed to `hunt_of`.

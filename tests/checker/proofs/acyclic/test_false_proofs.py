@@ -6,7 +6,7 @@ from roamcheck.checker.proofs.acyclic import premises, ranks
 from roamcheck.checker.proofs.acyclic.answers import NOT_PROVED, PROVED
 from roamcheck.checker.proofs.acyclic.forms import Forms
 from roamcheck.checker.proofs.acyclic.induction import NOT_LOWER, RISES
-from roamcheck.checker.proofs.acyclic.proving import prove_alone
+from roamcheck.checker.proofs.acyclic.proving import prove_model
 from support.tables import sample
 
 MODEL = """
@@ -99,7 +99,7 @@ def prove(tmp_path, monkeypatch):
     def prove(graph=None, peers=None, **parts):
         path = tmp_path / "tree.py"
         path.write_text(MODEL.format(**DEFAULTS | parts))
-        return prove_alone(str(path), graph=graph, peers=peers).verdicts[-1]
+        return prove_model(str(path), is_examined=False, graph=graph, peers=peers).verdicts[-1]
 
     return prove
 

@@ -455,5 +455,5 @@ def test_the_states_and_messages_of_a_hunt_satisfy_the_facts(write, monkeypatch,
 
 def test_a_graph_that_is_skipped_by_accident_gives_a_warning(write):
     model = write(setting="int('x') if len(graph) == 7 else 0")
-    proof = proving.answers_for(model, peers=1, is_examined=False)
+    proof = proving.prove_model(model, peers=1, is_examined=False)
     assert [each.code for each in proof.warnings] == ["skipped-graph"]

@@ -26,6 +26,18 @@ from roamcheck.nodes.values.sets import MAX_PERMUTED, place_of, set_usage
 T = TypeVar("T")
 
 
+def untried_scripts(script: Sequence[int], widths: Sequence[int]) -> Iterator[tuple[int, ...]]:
+    """Yield a script for each untried option of the choices beyond the end of `script`.
+
+    `widths` has the number of options at each choice of the run that has followed `script`.
+    """
+    # Beyond its script the run took option 0, so the options from 1 on are untried.
+    taken = (*script, *(0,) * len(widths))
+    for position in range(len(script), len(widths)):
+        for option in range(1, widths[position]):
+            yield (*taken[:position], option)
+
+
 class BuiltOrders:
     """A choice of one iteration order for each set that a handler call builds.
 
@@ -110,11 +122,7 @@ class BuiltOrders:
         """Yield the `choices` to try next. Each changes the order of one set beyond
         `self.choices`.
         """
-        given = self.choices or ()
-        taken = (*given, *(0,) * len(self.widths))
-        for position in range(len(given), len(self.widths)):
-            for option in range(1, self.widths[position]):
-                yield (*taken[:position], option)
+        return untried_scripts(self.choices or (), self.widths)
 
 
 def works_for_model(frame: FrameType) -> bool:

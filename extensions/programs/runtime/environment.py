@@ -64,9 +64,14 @@ def make_log_record(_node: Node, /, *arguments: Any, **options: Any) -> None:
     """Initialize a `LogRecord` with the real time, so that logging never reads the virtual
     clock.
     """
+    as_real(INIT_LOG_RECORD, *arguments, **options)
+
+
+def as_real(function: Callable[..., object], /, *arguments: Any, **options: Any) -> None:
+    """Call a function with the current step hidden, so that our stubs call the real functions."""
     previous = CURRENT.set(None)
     try:
-        INIT_LOG_RECORD(*arguments, **options)
+        function(*arguments, **options)
     finally:
         CURRENT.reset(previous)
 

@@ -21,6 +21,7 @@ from roamcheck.nodes.guards.reachability import is_declaration
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.globals.variables import Global, Store
+from roamcheck.programs.runtime.environment import as_real
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import line_of, module_of
 
@@ -85,15 +86,6 @@ class Listeners(Global):
         while self.active:
             if (key := self.active.pop().key).contains():
                 as_real(key.remove)
-
-
-def as_real(method: Callable[..., object], /, *arguments: Any, **options: Any) -> None:
-    """Call SQLAlchemy's real `listen` or `remove`, by hiding the current step from our stub."""
-    previous = CURRENT.set(None)
-    try:
-        method(*arguments, **options)
-    finally:
-        CURRENT.reset(previous)
 
 
 def outside_caller() -> FrameType | None:

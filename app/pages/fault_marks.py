@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from itertools import count, groupby, pairwise
 
 from roamcheck.checker.counterexamples.traces.links import ConnectionEnd
+from roamcheck.checker.support.text import truncate
 
-from .view import Topology, truncate
+from .view import Topology
 
 RowCentre = Callable[[float], float]
 BAR_SPACING = 6  # pixels

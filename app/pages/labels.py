@@ -13,9 +13,10 @@ from roamcheck.checker.counterexamples.wording.readable import (
     node_attributes,
     readable,
 )
+from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.snapshot import Packet, Snapshot
 
-from .view import Table, truncate
+from .view import Table
 
 MAX_LABEL = 34  # characters on an arrow
 MAX_CELL = 2_000  # the most characters shown for one attribute of a mutable node

@@ -8,8 +8,9 @@ from textwrap import dedent
 
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.counterexamples.wording.changes import SourceLine
+from roamcheck.checker.support.text import truncate
 
-from .view import Excerpt, truncate
+from .view import Excerpt
 
 # The lines shown before and after each line. Pages get shared, so they hold no whole files.
 CONTEXT = 4

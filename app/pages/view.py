@@ -144,11 +144,6 @@ class TraceView:
         return [*accumulate(row.steps for row in self.rows)]
 
 
-def truncate(text: str, limit: int) -> str:
-    """Shorten text to at most `limit` characters, ending in an ellipsis."""
-    return text if len(text) <= limit else f"{text[: limit - 1]}…"
-
-
 def folded_view(view: TraceView) -> TraceView:
     """Return a copy of `view` in which each fold (a run of skippable rows) is a single row.
 

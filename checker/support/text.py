@@ -35,6 +35,11 @@ def plural(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
+def truncate(text: str, limit: int) -> str:
+    """Shorten text to at most `limit` characters, ending in an ellipsis."""
+    return text if len(text) <= limit else f"{text[: limit - 1]}…"
+
+
 def text_width() -> int:
     """Return the variable COLUMNS, else the terminal's width, else 80, as for a pipe."""
     # This copies `shutil.get_terminal_size`, since `shutil` imports three compression libraries.

@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.counterexamples.traces.trace import live_node
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
+from roamcheck.checker.support.text import truncate
 from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.snapshot import Snapshot
@@ -28,7 +29,7 @@ from .reads import Read
 from .recording import Statement
 from .reruns import Inconclusive, Replica, Run
 from .source import conditions
-from .values import differ, shortened, value_at
+from .values import differ, value_at
 from .writes import last_writes
 
 MAX_DELIVERIES = 6  # only the last few lost messages are tried
@@ -205,7 +206,7 @@ def is_of_setting(case: Investigation, trial: Trial) -> bool:
 
 def experiment_clue(case: Investigation, trial: Trial) -> Clue:
     is_own = trial.test is getattr(trial.statement.tree, "test", None)
-    test = "this test" if is_own else f"`{shortened(ast.unparse(trial.test), MAX_SOURCE // 2)}`"
+    test = "this test" if is_own else f"`{truncate(ast.unparse(trial.test), MAX_SOURCE // 2)}`"
     forced = f"forced {str(trial.outcome).lower()}"
     # The test is forced in every node that the step runs, so name a node only if it is the only
     # one.

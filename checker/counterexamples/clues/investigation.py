@@ -16,13 +16,14 @@ from typing import Any, NamedTuple
 from roamcheck.checker.counterexamples.traces.links import DELIVERIES
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, live_node
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
+from roamcheck.checker.support.text import truncate
 from roamcheck.checker.verdicts.ending import Citation, Clue
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.snapshot import unpack
 
 from .recording import Operand, Statement, StepRecord, record_node
 from .source import EXITS, SourceFile, conditions, is_dispatch
-from .values import Path, contains, differ, shortened, value_at
+from .values import Path, contains, differ, value_at
 
 MAX_SOURCE = 100  # characters of a statement
 MAX_OPERANDS = 110  # characters, in all
@@ -188,7 +189,7 @@ class Investigation:
 
     def message_text(self, message: TrackedMessage) -> str:
         text = message.description or self.presenter.format_message(unpack(message.content))
-        return shortened(" ".join(text.split()), MAX_MESSAGE)
+        return truncate(" ".join(text.split()), MAX_MESSAGE)
 
     def guard(self, statement: Statement) -> Statement | None:
         """Return the test that best explains what a statement did, or None.
@@ -232,7 +233,7 @@ class Investigation:
         whole = ast.unparse(statement.tree.test).removeprefix("not ") if is_test else ""  # type: ignore[attr-defined]
         operands = [o for o in operands if o.text != whole or o.value not in ("True", "False")]
         remarks += [f"with {text}" for text in [equations(operands)] if text]
-        source = shortened(statement.file.text(statement.tree), MAX_SOURCE)
+        source = truncate(statement.file.text(statement.tree), MAX_SOURCE)
         return Citation(self.place(statement), source, ", ".join(remarks))
 
     def cite_test(self, test: Statement) -> list[Citation]:

@@ -11,6 +11,7 @@ from typing import Any
 
 from roamcheck.checker.counterexamples.traces.reasons import value_text
 from roamcheck.checker.counterexamples.wording.line_watch import is_plain
+from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine, tuple_fields
 from roamcheck.nodes.values.identity import SCALARS, attributes
@@ -125,10 +126,6 @@ def contains(value: Any, name: str, depth: int = 0) -> bool:
     return any(contains(each, name, depth + 1) for each in members(unpack(value)))
 
 
-def shortened(text: str, width: int = MAX_TEXT) -> str:
-    return text if len(text) <= width else f"{text[: width - 1]}…"
-
-
 def python_text(value: Any) -> str:
     return value_text(value, {})
 
@@ -136,14 +133,14 @@ def python_text(value: Any) -> str:
 def brief(value: Any, text_of: Callable[[Any], str] = python_text) -> str:
     """Return a short text for a value. A long sequence shows its length and its two end items."""
     if not is_container(value):
-        return shortened(text_of(value))
+        return truncate(text_of(value), MAX_TEXT)
     items = contents_of(value)
     text = text_of(value) if len(items) <= MAX_ITEMS else None
     if text is not None and (len(text) <= MAX_TEXT or len(items) == 1):
-        return shortened(text, MAX_TEXT + 16)
+        return truncate(text, MAX_TEXT + 16)
     if not is_a(value, SEQUENCES):
         return f"{{{len(items):,} items}}"
-    first, last = (shortened(text_of(items[end]), MAX_TEXT // 2) for end in (0, -1))
+    first, last = (truncate(text_of(items[end]), MAX_TEXT // 2) for end in (0, -1))
     return (
         f"[{first}, {last}]" if len(items) == 2 else f"[{first}, …, {last}] ({len(items):,} items)"
     )

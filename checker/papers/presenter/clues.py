@@ -19,13 +19,14 @@ from typing import Any
 from roamcheck.checker.counterexamples.clues.fates import End, Fate, event_fates
 from roamcheck.checker.counterexamples.clues.investigation import Investigation, Subject
 from roamcheck.checker.counterexamples.clues.recording import Recorder, Statement, StepRecord
-from roamcheck.checker.counterexamples.clues.values import Path, brief, contains, shortened
+from roamcheck.checker.counterexamples.clues.values import Path, brief, contains
 from roamcheck.checker.counterexamples.traces.fates import DELIVERED
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.coverage.instrumentation import SHORT_NAMES
 from roamcheck.checker.papers.coverage.line_tags import cited_lines, describe
+from roamcheck.checker.support.text import truncate
 from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.model.interface import step_input
 from roamcheck.model.papers.overlay import Overlay
@@ -153,7 +154,7 @@ class ScenarioInvestigation(Investigation):
         text = "; ".join(dict.fromkeys(in_words(each) or str(each) for each in changes))
         # A trace omits a few fields, such as a subscriber's `asked`.
         before, after = (format_value(getattr(each, name)) for each in (old, new))
-        return shortened(text or f"{node}: {name} {before} → {after}", MAX_CHANGE)
+        return truncate(text or f"{node}: {name} {before} → {after}", MAX_CHANGE)
 
     # ---- events ----------------------------------------------------------------------------------
 

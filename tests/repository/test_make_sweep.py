@@ -84,7 +84,6 @@ def faults(config):
     return config.assume.radio, any(m.do == "crash" and m.state == "volatile" for m in moves)
 
 
-@pytest.mark.slow
 def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     _, calls = make_sweep(tmp_path)
     *sweeps, measurement = (call for call in calls if call[0] == "sweep")

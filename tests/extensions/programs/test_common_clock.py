@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from tests.programs.models.common_clocks import Bell, Sleeper
+from tests.extensions.programs.models.common_clocks import Bell, Sleeper
 
 from roamcheck import Network, check, load, replay
 from roamcheck.checker.core.results.replay import Execution, build_trace, enabled_steps

@@ -70,3 +70,8 @@ def is_python(target: object) -> bool:
     # A file name such as "ring.toml" also has the form of a dotted module name.
     is_data = target.endswith((".toml", ".jsonl", ".json")) or exists(target)
     return bool(FILE_TARGET.fullmatch(target) or (MODULE_TARGET.fullmatch(target) and not is_data))
+
+
+def takes_params(target: object) -> bool:
+    """Return whether `--set` applies to the target."""
+    return is_python(target)

@@ -28,7 +28,7 @@ from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.support.storage.files import FileError, exists, require_writable_folder
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.support.time_limit import TimeLimitReached
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.verdict import Unconfirmed
@@ -129,7 +129,7 @@ class Reporter:
                 self.print_pending()
                 report.say("")
             # Only Python models take `--set`. If the targets include one, scenarios ignore it.
-            is_skipped = params and not is_python(target) and any(map(is_python, targets))
+            is_skipped = params and not takes_params(target) and any(map(takes_params, targets))
             if is_skipped:
                 report.warn(f"warning: --set has no effect on the scenario {target}")
             self.confirmed.clear()

@@ -31,7 +31,7 @@ from roamcheck.checker.core.loading.projects import Project, model_errors
 from roamcheck.checker.core.networks.loading import LocatedTarget, locate, split_target
 from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
 from roamcheck.checker.core.system import System, json_digest
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.model.papers.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path
 from roamcheck.nodes.errors import ModelError
@@ -157,7 +157,7 @@ def ship(target: loader.Target, params: Iterable[Mapping[str, object]] = ()) -> 
     if isinstance(target, System):
         return ship_system(target)
     # Only Python models take parameters, so this is a TOML scenario.
-    if not is_python(target):
+    if not takes_params(target):
         scenario = loader.read_scenario(target)
         file = target if isinstance(target, str) else None
         return ShippedScenario(json_digest(as_data(scenario)), scenario, file)

@@ -23,7 +23,7 @@ from roamcheck.checker import recordings
 from roamcheck.checker.core.check import CheckSetup, check_system
 from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.checker.support.options import EngineOptions
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.nodes.errors import UsageError
 
 # The state limits of the initial search, which finds counterexamples for the page to link to.
@@ -65,7 +65,7 @@ def explore(
     from roamcheck.app.pages.explorer import file_digests
     from roamcheck.app.pages.server import serve
 
-    if is_python(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
+    if takes_params(subject) or subject.endswith(".toml") or subject in bundled_scenarios():
         reject_options(["model"], f"applies only to a trace, and {subject} is a model")
     trace = None
     is_trace = model is not None or recordings.is_trace(subject)

@@ -21,7 +21,7 @@ from roamcheck.checker.questions.samples import AnyHunt, GraphHunt, Sample
 from roamcheck.checker.support.options import MAX_RUN_LENGTH
 from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.nodes.errors import ModelError, UsageError
@@ -98,13 +98,13 @@ def lossy_sample(models: tuple[str, ...], flags: dict[str, Any]) -> Command | No
             asked = Asked(given=frozenset(sizes))
             GraphHunt(target=model, asked=asked, **keywords, **sizes).load()
         return Command.of("hunt", *words, *given_words("nodes", "graph"))
-    if not any(map(is_python, models)):  # a scenario's radio is reliable by default
+    if not any(map(takes_params, models)):  # a scenario's radio is reliable by default
         keywords |= {"params": None, "radio": "silent"}
         words += ["--radio", "silent"]
     with suppress(ModelError, UsageError), output_hidden():
         for model in models:
             Sample(target=model, **keywords).load().with_model(lambda _: None)
-        return Command.of("search" if any(map(is_python, models)) else "hunt", *words)
+        return Command.of("search" if any(map(takes_params, models)) else "hunt", *words)
     return None
 
 

@@ -23,7 +23,7 @@ from roamcheck.checker.questions.checks import Check
 from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.checker.support.facts import Fact, as_fact
 from roamcheck.checker.support.options import EngineOptions
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command, Ending
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.support.percentages import parse_rate
@@ -212,7 +212,7 @@ def next_commands(target: str, table: ProbabilityTable) -> Iterator[Command]:
     if outcome is ExitCode.VIOLATED and name in result.needed_losses:
         losses = result.needed_losses[name]
         # Pass --radio too: by default a scenario's radio loses nothing, whatever --losses says.
-        if losses and not is_python(target) and not given_words("radio"):
+        if losses and not takes_params(target) and not given_words("radio"):
             flags += ["--radio", cast("ScenarioSystem", result.system).config.assume.radio]
         flags += ["--losses", str(losses), "--first"]
         yield Command.of("check", target, *flags, purpose="to look for a violating run")

@@ -20,7 +20,7 @@ from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.text import shell_command
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
@@ -32,7 +32,7 @@ def is_model(target: str) -> bool:
     A file that defines both a model and a `Variant` counts as the variant.
     """
     if not FILE_TARGET.fullmatch(target):
-        return is_python(target)
+        return takes_params(target)
     project, file, name = locate(target)
     with model_errors(file), HandlerOutput().diverted():  # hide prints; a later import shows them
         module = project.import_model()

@@ -34,7 +34,7 @@ from roamcheck.checker.counterexamples.wording.display import display_heading, d
 from roamcheck.checker.support.breakpoints import SkippedBreakpoints, skipping_breakpoints
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.storage.files import FileError, read_text
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -218,7 +218,7 @@ def print_schedule(result: ScheduleResult, text: str) -> None:
 def load_changed(path: str, model: str | None, params: dict[str, str]) -> System:
     """Load `model` with the settings that the trace at `path` records, overridden by `params`."""
     text = read_text(path)
-    if model is None or not is_python(model) or "network" not in read_header(text):
+    if model is None or not takes_params(model) or "network" not in read_header(text):
         raise UsageError("--set needs the trace of a Python network, and --model FILE.py")
     inputs = network_reader.loads(text, path).inputs
     # Clear the recorded "world" or "losses", which would override a parameter of that name.

@@ -32,7 +32,7 @@ from roamcheck.checker.support.extras import require_z3
 from roamcheck.checker.support.facts import Fact, detail
 from roamcheck.checker.support.interrupts import defer_interrupts
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.targets import is_python
+from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.checker.verdicts.verdict import ExitCode
@@ -152,7 +152,7 @@ def prove(
     Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, changed handlers,
     a bound without --peers, or out of time), 130 interrupted.
     """
-    if any(map(is_python, protocols)) and scenario is None:
+    if any(map(takes_params, protocols)) and scenario is None:
         from roamcheck.app.cli.commands.prove_model import is_model, prove_models
 
         if models := [*filter(is_model, protocols)]:

@@ -8,6 +8,7 @@ import signal
 import socket
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -29,6 +30,7 @@ from roamcheck.checker.sweeps.stores.sharing import FolderMark
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from support import programs
 from support.commands import roamcheck
+from support.reports import report_json
 from support.sweeps import (
     DEADLY,
     DEADLY_OUTCOMES,
@@ -62,6 +64,64 @@ def test_sweep_gives_the_same_results_on_spark_and_in_process(
     assert stable_rows(sweep_into(tmp_path / "out", small_plan(SCENARIO), session)) == stable_rows(
         baseline
     )
+
+
+@contextmanager
+def expect_spark_jobs(session):
+    """Fail unless the block runs a Spark job. Without one, it would be compared with itself."""
+    tracker = session.sparkContext.statusTracker()
+    earlier = set(tracker.getJobIdsForGroup())
+    yield
+    assert set(tracker.getJobIdsForGroup()) - earlier
+
+
+def rows_by_job(folder):
+    """Return each table's rows in the order of their keys. `stable` leaves shrinking jobs tied."""
+    tables = stable_rows(folder)
+    return {name: sorted(rows, key=lambda row: row["job"]) for name, rows in tables.items()}
+
+
+@pytest.fixture
+def sweep_both_ways(session, tmp_path, monkeypatch):
+    """A function that sweeps and reports with and without Spark, and returns the report.
+
+    It asserts that the exit codes, the rows and the reports are equal.
+    """
+    plain, on_spark = tmp_path / "plain", tmp_path / "spark"
+
+    def run(options, exit_code):
+        command = ("sweep", *options.split(), "--out")
+        done = roamcheck(*command, plain, "--master=none", cwd=tmp_path)
+        assert done.returncode == exit_code, done.stderr
+        with expect_spark_jobs(session):
+            done = roamcheck(*command, on_spark, "--master=local[2]", cwd=tmp_path)
+        assert done.returncode == exit_code, done.stderr
+        assert rows_by_job(on_spark) == rows_by_job(plain)
+        # By default, the driver reads so few rows by itself, even if it has a session.
+        monkeypatch.setattr(local_store, "MAX_DRIVER_ROWS", 0)
+        monkeypatch.setattr(local_store, "READING_SLOTS", 0)
+        with expect_spark_jobs(session):
+            report = report_json(on_spark, master="local[2]")
+        assert report == report_json(on_spark, master="none")
+        return report
+
+    return run
+
+
+# The next two tests take over 5 s, but are not marked slow: CI must run these paths on real Spark.
+def test_hunt_sweep_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:
+    options = "--brokers=3-4 --subscribers=1 --moves=6 --strategy=random --seeds=2"
+    (hunt,) = sweep_both_ways(options, exit_code=1)["hunts"]
+    assert 0 < hunt["violated"] <= hunt["seeds"] == 2
+
+
+def test_delivery_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:
+    options = "--brokers=3 --subscribers=1 --moves=0 --events=10 --loss=0,20% --seeds=3"
+    reliable, lossy = sweep_both_ways(options, exit_code=0)["cells"]
+    assert (reliable["wanted"], reliable["delivered"], reliable["lost"]) == (30, 30, 0)
+    assert 0 < lossy["delivered"] < lossy["wanted"] == 30
+    # Nothing is resent, and an event has one subscriber, so each lost message is one lost event.
+    assert lossy["lost"] == lossy["wanted"] - lossy["delivered"]
 
 
 @pytest.mark.slow

@@ -308,7 +308,6 @@ class Growth:
     values: Mapping[str, int]  # distinct values per slot
     # Memo table misses per step.
     evaluations: Mapping[str, int]
-    table_entries: int  # size of the memo table
 
 
 @record(frozen=True, slots=True)

@@ -313,7 +313,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         evaluations = {str(step): times for step, times in zip(steps, self.evaluated, strict=True)}
         return replace(
             super().result(complete, interrupted, failed),
-            growth=Growth(values, evaluations, sum(self.evaluated)),
+            growth=Growth(values, evaluations),
         )
 
 

@@ -276,24 +276,20 @@ def lost_message_clue(
     `has_bearing` says whether a message matters, or returns None if that is unknown. `nodes` are
     those that the property reads.
     """
-    for m in sorted(case.messages, key=lambda m: (is_control(m), -(m.ended_at or 0))):
+    is_control = case.presenter.is_control
+    for m in sorted(case.messages, key=lambda m: (is_control(m.payload), -(m.ended_at or 0))):
         if m.fate not in LOSSES or case.carries(m.payload):
             continue
         bears = has_bearing(m)
         if bears is None and is_closed_on(case, m):
             # An ordinary close matters only if it cuts off data that the property may depend on.
             ends = (m.receiver, m.sender) if case.trace.is_hang else (m.receiver,)
-            if is_control(m) or (nodes and not any(end in nodes for end in ends)):
+            if is_control(m.payload) or (nodes and not any(end in nodes for end in ends)):
                 continue
         if bears or (bears is None and case.subject is None and not is_repeated(case, m)):
             text = loss_text(m, case.message_text(m))
             return Clue("fate", m.ended_at or 0, text, case.cite_with_guard(senders(case, m)))
     return None
-
-
-def is_control(m: TrackedMessage) -> bool:
-    """Return whether a message is a TCP segment without data, such as a handshake or an eof."""
-    return type(m.payload).__module__ == "roamcheck.programs.segments" and not m.payload.data
 
 
 def is_closed_on(case: Investigation, m: TrackedMessage) -> bool:

@@ -20,7 +20,6 @@ from types import FrameType, FunctionType
 from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.traces.execution import execute_step
-from roamcheck.checker.counterexamples.traces.lassos import has_unmet_premise
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.counterexamples.traces.trace import Builder, TraceStep
@@ -320,6 +319,8 @@ class Replica:
             case PropertyKind.EVENTUALLY_ALWAYS:
                 return holds_finally and (run.has_ended or prop.traps is None)
             case PropertyKind.LEADS_TO:
+                from ..traces.lassos import has_unmet_premise  # few models need it
+
                 return not has_unmet_premise(self.space, prop, states, run.loop)
             case PropertyKind.RUN:
                 return holds_finally and run.has_ended

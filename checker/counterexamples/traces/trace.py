@@ -709,6 +709,10 @@ class Presenter(ABC):
 
         return opened_connections(step)
 
+    def is_control(self, message: Any) -> bool:
+        """Return whether a message is a transport's own, such as a handshake or an eof."""
+        return False
+
     def is_late(self, step: TraceStep) -> bool:
         """Return whether to remark that a message arrives on a connection that has ended."""
         return step.action == "deliver ended"

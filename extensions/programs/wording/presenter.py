@@ -414,6 +414,10 @@ class ProgramPresenter(NodePresenter):
         return () if isinstance(served_request(step), Close) else super().connection_changes(step)
 
     @override
+    def is_control(self, message: Any) -> bool:
+        return isinstance(message, Segment) and not message.data
+
+    @override
     def is_late(self, step: TraceStep) -> bool:
         """Return whether to remark that a message arrives after its connection has ended.
 

@@ -1,7 +1,7 @@
 """Constants about time that the simulated event loop and the searches share.
 
-To the checker, a program is a node with a few named timers. CLOCK stands for all of its asyncio
-timers. The other names resume a stopped event loop, or run an executor job.
+To the checker, a program is a node with a few named timers. CLOCK or PATIENT_CLOCK stands for all
+of its asyncio timers. The other names resume a stopped event loop, or run an executor job.
 """
 
 CLOCK = "<clock>"

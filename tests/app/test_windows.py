@@ -4,7 +4,6 @@ import csv
 import io
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -69,9 +68,21 @@ def run(tmp_path, folder):
     return run
 
 
-def save_from_readme(name, folder):
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    (folder / name).write_text(re.search(rf"`{name}`:\s+```python\n(.*?)```", readme, re.S)[1])
+VARIANT = """
+from roamcheck import variant
+from roamcheck.spec.algorithms import alg6_bmig
+
+def is_closer(broker, subscriber, hops, listed_hops, rules):
+    return listed_hops <= broker.stamp(subscriber).h
+
+protocol = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer})
+"""
+GATE = """
+def test_no_regressions(roamcheck):
+    roamcheck(
+        protocol="mine.py", brokers="2-32", regressions=True, first=True
+    ).no_regressions()
+"""
 
 
 class TestCommands:
@@ -81,8 +92,8 @@ class TestCommands:
 
     @pytest.mark.slow
     def test_a_variant_goes_from_its_hunt_to_its_gate(self, run, folder):
-        save_from_readme("mine.py", folder)
-        save_from_readme("test_mine.py", folder)
+        (folder / "mine.py").write_text(VARIANT)
+        (folder / "test_mine.py").write_text(GATE)
         run(1, "roamcheck", "hunt", "--protocol", "mine.py", "--regressions", "--first")
         pattern = "roamcheck-traces/*+mine.jsonl"
         trace = pattern if windows.IS_WINDOWS else next(folder.glob(pattern))

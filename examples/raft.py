@@ -1,6 +1,6 @@
 """Raft's leader election: at most one server leads in each term.
 
-Five servers have too many states to check exhaustively, so use `roamcheck search`. With
+Five servers have too many states to check exhaustively, so use `roamcheck hunt`. With
 `--set durable_vote=false` a server forgets its vote when it restarts, and can vote twice.
 Log replication and heartbeats are omitted.
 """

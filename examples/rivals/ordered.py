@@ -1,7 +1,7 @@
 """The repair, in order: a layer on the broker and the subscriber of mft-pubsub-r.
 
 An event's first broker numbers it for each subscriber that it matches, and the subscriber holds it
-until its turn. The repair loses nothing, so every gap closes.
+until its turn. On reliable links the repair loses nothing, so every gap closes.
 
 Order has a price. An event behind a partition holds back the later ones of its publisher. A
 volatile crash loses events and counters, so it can stall a subscriber. And `early` has no bound.

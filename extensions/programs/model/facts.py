@@ -33,6 +33,7 @@ from roamcheck.programs.gaps import datagram_orders, start_orders
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.hashes import ONE_ORDER
 from roamcheck.programs.runtime.precision import Precision
+from roamcheck.programs.runtime.readers import LIBRARY_READERS
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
 from roamcheck.programs.sealing import sealed_assumption
@@ -101,6 +102,8 @@ class ProgramFacts(RuntimeFacts):
         }
         assumed = [(releases.get(text, text), name) for text, name in assumed]
         self.assumed = merged(each for each in assumed if each[0] not in idle)
+        of_readers = {reader.assumption for reader in LIBRARY_READERS.values()}
+        self.assumed_by_cycles = merged(each for each in assumed if each[0] in of_readers)
         self.hash_seed = hash_seed()
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 

@@ -169,7 +169,7 @@ def test_only_a_function_that_ignores_its_graph_is_hunted_on_its_own(function):
 
 def test_a_finding_lists_the_links_that_ran(tmp_path):
     model = f"{__file__}:by_size", "--nodes=2"
-    assert "start: p0–p1" in command("hunt", *model, "--first", cwd=tmp_path).stdout
+    assert "start: p0–p1" in command("hunt", *model, "--first", "-v", cwd=tmp_path).stdout
     command("sweep", *model, "--seeds=2", "--master=none", "--out=out", cwd=tmp_path)
     summary = json.loads(command("report", "out", "--json=-", cwd=tmp_path).stdout)
     assert "start: p0–p1" in str(summary["causes"])

@@ -51,7 +51,8 @@ class EventInvestigation(Investigation):
             first = min(arrivals, key=lambda m: m.ended_at or 0, default=None)
             if first is None or self.carries(first.payload):
                 break
-            found, node = first, first.sender
+            found = first
+            node = first.sender
         return found
 
     def distance(self, node: str) -> float:

@@ -18,6 +18,8 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .terminal.streams import print_message
 
+NETWORK_OPTIONS = {"brokers", "enumerate", "generate"}  # each one stands in for a scenario
+
 
 def warn_if_dropped(flag: str, values: Iterable[object]) -> None:
     """Warn if an option that takes one value has got different ones. That fails `--strict`."""
@@ -28,6 +30,27 @@ def warn_if_dropped(flag: str, values: Iterable[object]) -> None:
         if warning not in COMMAND_WARNINGS:
             COMMAND_WARNINGS.append(warning)
             print_message(f"warning: {warning.shown}")
+
+
+def with_protocol_options(
+    command: click.Command, words: Sequence[str], variants: Sequence[str], has_networks: bool
+) -> list[str]:
+    """Return the words with each variant's file given as `--protocol FILE`, and not as a MODEL.
+
+    `has_networks` says whether the words name a scenario or a size for the variants to run on.
+    """
+    options = [each for each in command.params if isinstance(each, click.Option)]
+    value_flags = {flag for each in options if not each.is_flag for flag in each.opts}
+    kept = [
+        word
+        for previous, word in pairwise(["", *words])
+        if word not in variants or previous in value_flags
+    ]
+    if not has_networks:
+        if command.name in ("check", "search"):
+            raise UsageError(f"{variants[0]} is a variant: add --brokers 2, or a scenario")
+        kept = ["--brokers", "2-32", *kept]  # a hunt's default, which a sweep must be told
+    return [*(f"--protocol={each}" for each in variants), *kept]
 
 
 def prepared(command: click.Command, words: Sequence[str]) -> list[str]:
@@ -45,15 +68,10 @@ def prepared(command: click.Command, words: Sequence[str]) -> list[str]:
         prepared(command.commands[rest[0]], rest[1:])
     models = values.get("models")
     models = models if isinstance(models, tuple) else ()  # click has a marker for "none"
-    if variants := [each for each in models if is_variant(each)]:
-        flags = {flag for each in options if not each.is_flag for flag in each.opts}
-        words = [b for a, b in pairwise(["", *words]) if b not in variants or a in flags]
-        has_sizes = values.keys() & {"brokers", "enumerate", "generate"}
-        if len(variants) == len(models) and not has_sizes:
-            if command.name in ("check", "search"):
-                raise UsageError(f"{variants[0]} is a variant: add --brokers 2, or a scenario")
-            words = ["--brokers", "2-32", *words]  # a hunt's default, which a sweep must be told
-        words = [*(f"--protocol={each}" for each in variants), *words]
+    variants = [each for each in models if is_variant(each)]
+    if variants:
+        has_networks = len(variants) < len(models) or not NETWORK_OPTIONS.isdisjoint(values)
+        words = with_protocol_options(command, words, variants, has_networks)
         values["protocol"] = [*variants, *values.get("protocol", ())]
     for option in single:
         if option.name in values:

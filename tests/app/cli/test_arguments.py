@@ -1,9 +1,11 @@
 """No value is dropped in silence, and a variant or a scenario works in the place of a model."""
 
 import json
+from pathlib import Path
 
 import pytest
 
+from roamcheck.checker import loader
 from support.commands import roamcheck
 
 BOTH = "--protocol mft-pubsub --protocol mft-pubsub-r"
@@ -94,6 +96,27 @@ def test_a_variant_is_taken_in_the_place_of_a_model(run, line):
 
 def test_a_file_with_a_network_stays_a_model(run):
     assert json.loads(run("check both.py --json -").stdout)["network"] == "network"
+
+
+@pytest.mark.parametrize("target", ["both.py", "both.py:network"])
+def test_a_model_beside_a_variant_is_imported_only_by_its_command(run, monkeypatch, target):
+    monkeypatch.setattr(loader, "load_factory", lambda *_: pytest.fail("imported"))
+    assert not loader.is_variant(target)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        VARIANT + "# Network(...) is not needed here\n",
+        VARIANT.replace("import variant", "import variant as changed").replace(
+            "protocol = variant", "mine = changed"
+        ),
+    ],
+    ids=["comment", "alias"],
+)
+def test_a_variant_is_known_however_its_file_makes_it(run, source):
+    Path("other.py").write_text(source)
+    assert run("check client-migration-publish other.py").returncode == 1
 
 
 def test_a_variant_alone_is_refused_with_what_it_lacks(run):

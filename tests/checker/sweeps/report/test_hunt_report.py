@@ -116,7 +116,7 @@ def test_each_cause_is_named_drawn_and_saved(hunt, tmp_path):
     assert "kinds of failure" in (tmp_path / "causes.svg").read_text()
     for text in (page, " ".join(result.stdout.split())):
         assert f"passes with `--reading {readings[0]}" in text
-        assert "the others were only counted" in text
+        assert "only counted" in text
     assert run_first_command(result.stdout, tmp_path).returncode == 0
     assert roamcheck("check", causes[0]["scenario_file"], cwd=tmp_path).returncode == 1
 

@@ -56,6 +56,43 @@ def test_a_forced_test_with_which_the_run_passes_is_reported_as_an_experiment():
     assert Door.receive.__code__ is code
 
 
+class Lamp(Node):
+    """It goes out when the timer says so, and nothing lights it again."""
+
+    def __init__(self):
+        self.order = None
+
+    def receive(self, sender, order):
+        if sender == "switch":
+            self.order = order
+        elif self.order is not None:
+            self.order = None
+            self.send(sender, "done")
+
+
+class Switch(Node):
+    def start(self):
+        self.send("lamp", 1)
+        self.send("timer", 1)
+
+
+class Timer(Node):
+    def receive(self, sender, message):
+        if sender == "switch":
+            self.send("lamp", 0)
+
+
+def shines(lamp):
+    return lamp.order is not None
+
+
+def test_an_experiment_that_confirms_the_best_clue_goes_before_lesser_clues():
+    nodes = {"lamp": Lamp(), "switch": Switch(), "timer": Timer()}
+    result = roamcheck.check(Network(nodes, when_quiescent=[shines]))
+    [clue] = experiments(result)
+    assert clue.lines[0] == result.traces["shines"].clues[0].lines[0]
+
+
 class Breaking(Door):
     def unlock(self, message):
         self.is_open = self.is_broken = True

@@ -46,10 +46,11 @@ def arguments_on(date, script):
 def test_the_nightly_job_gates_compares_and_repeats_a_failure(tmp_path):
     section = GUIDE.read_text(encoding="utf-8").split("## A nightly job")[1].split("\n## ")[0]
     script, query, test = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)
+    script = re.sub(r"--seeds \w+", "--seeds 4", script)
     (tmp_path / "test_shown.py").write_text(test)
     for date, increment, code in [(20270101, "1", 0), (20270102, "100", 1)]:
         (tmp_path / "mine.py").write_text(MODEL.replace("INCREMENT", increment))
-        swept = roamcheck(*arguments_on(date, script), "--seeds=4", "--master=none", cwd=tmp_path)
+        swept = roamcheck(*arguments_on(date, script), "--master=none", cwd=tmp_path)
         assert swept.returncode == code, swept.stdout + swept.stderr
         command = [sys.executable, "-m", "pytest", "-q", "--rootdir=."]
         tested = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)

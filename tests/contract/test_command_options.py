@@ -42,7 +42,7 @@ VALUES = examples(f"""
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
     --accept vacuous --overlapping-filters
     --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
-    --seconds 9 --verbose
+    --seconds 9 --verbose --help-all
 """)
 PROTOCOL = "protocol readings reading mutant"
 ASSUMPTIONS = "in-flight bounce client-links radio notice repeats periods"
@@ -162,7 +162,7 @@ FORMS = [
         "run MODEL --seeds 1 --tasks",
         refused="peers stubs secret-file",
         reaches={
-            f"{COMMAND}.run.execute_runs": "set times seed spread fault for logs tasks",
+            f"{COMMAND}.run.execute_runs": "set seeds seed spread fault for logs tasks",
             NODES: PROTOCOL,
             "roamcheck.app.cli.terminal.report.JsonLines": "json",
         },

@@ -35,7 +35,6 @@ SWITCH = Switch()
 
 def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[CodeType]:
     """Yield the code of each function that encloses `test`, recompiled to force `outcome`."""
-    parent = next(n for n in ast.walk(file.tree) if any(c is test for c in ast.iter_child_nodes(n)))
     # Keep the parts that test a message's kind: `kind == "ack" and self.is_waiting` must not become
     # true for other messages.
     is_conjunction = isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And)
@@ -49,16 +48,14 @@ def forced_codes(file: SourceFile, test: ast.expr, outcome: bool) -> Iterator[Co
     )
     # Compile only the definition that contains the test. Keep the file's imports too, since `from
     # __future__` changes how code is compiled.
-    body = [
-        each
-        for each in file.tree.body
-        if isinstance(each, ast.Import | ast.ImportFrom)
-        or each.lineno <= test.lineno <= (each.end_lineno or 0)
-    ]
+    body = [each for each in file.tree.body if isinstance(each, ast.Import | ast.ImportFrom)]
+    around = [s for s in file.tree.body if s.lineno <= test.lineno <= (s.end_lineno or 0)]
+    nodes = (node for each in around for node in ast.walk(each))
+    parent = next((node for node in nodes if test in ast.iter_child_nodes(node)), file.tree)
     replace_test(parent, test, forced)
     try:
         with warnings.catch_warnings(action="ignore"):
-            module = compile(ast.Module(body, []), file.path, "exec", dont_inherit=True)
+            module = compile(ast.Module(body + around, []), file.path, "exec", dont_inherit=True)
     finally:
         replace_test(parent, forced, test)
     codes: list[CodeType] = []

@@ -56,8 +56,8 @@ def find_clues(trace: Trace, investigate: Callable[[], Investigation]) -> tuple[
         best += [each for each in erased if each.step not in {clue.step for clue in best}]
         others = [*best[2:], *of_event[1:], *causes[1:], *ignored]
         # Rank an experiment third, since no other clue can reveal missing code. It loses that rank
-        # if another clue already cites the same condition, unless it confirms the best clue. To
-        # skip the last step confirms nothing, since the run was correct until then.
+        # if another clue already cites the same condition, unless it confirms the best clue. An
+        # experiment in the last step confirms nothing, since it may only omit the violating write.
         is_confirmable = bool(best) and best[0].step < trace.length
         rivals = [*(best[1:] if is_confirmable else best), *others[:2]]
         cited = {(each.step, line) for each in rivals for line in each.lines}

@@ -108,11 +108,12 @@ def test_a_model_beside_a_variant_is_imported_only_by_its_command(run, monkeypat
     "source",
     [
         VARIANT + "# Network(...) is not needed here\n",
+        '"""It needs no Network(...)."""' + VARIANT,
         VARIANT.replace("import variant", "import variant as changed").replace(
             "protocol = variant", "mine = changed"
         ),
     ],
-    ids=["comment", "alias"],
+    ids=["comment", "docstring", "alias"],
 )
 def test_a_variant_is_known_however_its_file_makes_it(run, source):
     Path("other.py").write_text(source)

@@ -109,11 +109,14 @@ def test_a_model_beside_a_variant_is_imported_only_by_its_command(run, monkeypat
     [
         VARIANT + "# Network(...) is not needed here\n",
         '"""It needs no Network(...)."""' + VARIANT,
+        "'''It's no Network(...).'''" + VARIANT,
+        VARIANT + 'NOTE = "a \\"Network(...)\\" is not needed"\n',
+        VARIANT.replace("protocol = variant", "MARK = '#'; protocol = variant"),
         VARIANT.replace("import variant", "import variant as changed").replace(
             "protocol = variant", "mine = changed"
         ),
     ],
-    ids=["comment", "docstring", "alias"],
+    ids=["comment", "docstring", "single-quotes", "string", "hash-in-string", "alias"],
 )
 def test_a_variant_is_known_however_its_file_makes_it(run, source):
     Path("other.py").write_text(source)

@@ -112,6 +112,7 @@ IS_FAIR: int
 NEEDS_EFFECT: int
 HOLDS_BITS: int
 WHOLE_VALUE: int
+QUIESCENCE: int
 
 class TableArrays:
     def __init__(

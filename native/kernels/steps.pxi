@@ -100,7 +100,10 @@ cdef inline i64 find_reaction(
             break
         observed = row[tables.read_slots[k, 0]]
         if tables.read_slots[k, 1] != 0xFFFFFFFFU:  # WHOLE_VALUE
-            observed = observed != tables.read_slots[k, 1]
+            if tables.read_slots[k, 1] == 0xFFFFFFFEU:  # QUIESCENCE
+                observed = busy > 0
+            else:
+                observed = observed != tables.read_slots[k, 1]
         key[0] = trie_key(node, observed)
         cached = 3 + (k & 7)
         node = probe_trie_cached(tables, key[0], &keys[cached], &results[cached])

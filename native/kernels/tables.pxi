@@ -21,6 +21,7 @@ cpdef enum:
     HOLDS_BITS = 64
 
 WHOLE_VALUE = 0xFFFFFFFF  # see `read_slots`
+QUIESCENCE = 0xFFFFFFFE
 
 
 @cython.final
@@ -57,7 +58,8 @@ cdef class TableArrays:
     cdef const i32[::1] takes  # [case] the channel that it receives from, or -1
     cdef const i32[::1] start  # [case] the root of its trie
     cdef const i32[:, ::1] read_range  # [case, 2] a range of `read_slots`
-    # [n, 2] a slot, and the id of its empty value if only emptiness matters, else WHOLE_VALUE
+    # [n, 2] a slot, and the id of its empty value if only emptiness matters, else WHOLE_VALUE.
+    # With QUIESCENCE, the row stands for whether any slot is busy.
     cdef const u32[:, ::1] read_slots
     # [reaction, 8] the input channel, then ranges of `change`, `append` and `triggered_checks`
     # (first the multi-slot checks, then the single-slot ones)

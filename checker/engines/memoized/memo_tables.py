@@ -418,6 +418,9 @@ class MemoTables(Translation):
         reads = footprint.reads
         channels = footprint.emptiness_only  # the step only asks whether these are empty
         values = self.values
+        if skipped := footprint.quiescence_only:
+            of_rest = projection(tuple(slot for slot in reads if slot not in skipped))
+            return lambda row: (of_rest(row), self.is_quiescent(row))
         if not channels:
             return projection(reads)
         # For channels that the step only tests for emptiness, the key ignores the messages.

@@ -28,6 +28,7 @@ from roamcheck.native.extension import (
     IS_NODE_STEP,
     NEEDS_EFFECT,
     PERMANENTLY_DISABLED,
+    QUIESCENCE,
     WHOLE_VALUE,
 )
 from roamcheck.nodes.values.identity import identity
@@ -252,7 +253,10 @@ class StepTables(InternedReactions):
             reads = [
                 (slot, self.intern(slot, ()) if slot in footprint.emptiness_only else WHOLE_VALUE)
                 for slot in footprint.reads
+                if slot not in footprint.quiescence_only
             ]
+            if footprint.quiescence_only:
+                reads.append((0, QUIESCENCE))
             cases = self._case_groups[key] = CaseGroup(footprint, reads, [])
         # Cases are missing at first, and after `widen` has given the action more steps.
         is_new = len(cases.ids) < group.size
@@ -324,6 +328,8 @@ class StepTables(InternedReactions):
         # The trie's keys are the message and then the values read. If only a slot's emptiness
         # matters, its key is a boolean.
         path = [row[slot] if empty == WHOLE_VALUE else row[slot] != empty for slot, empty in reads]
+        if footprint.quiescence_only:  # the last key is whether any slot is busy
+            path[-1] = any(self.busy.items[value] for value in row[: len(self.model.layout.slots)])
         if footprint.takes is not None:
             # A negative head means that the input channel is empty.
             if (message := self.head.items[row[footprint.takes]]) < 0:

@@ -156,5 +156,5 @@ class ContentRules(Rules):
 
 
 # These rules do not number or acknowledge messages. `link.py` does that, for whole batches.
-RULES = ContentRules(PRINTED, repeats_uns=True)
+RULES = ContentRules(PRINTED, repeats_uns=True, lists_filters=True)
 FAMILY = replace(family(REPAIRED, {}), rules=RULES, notes=False)

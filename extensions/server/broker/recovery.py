@@ -14,6 +14,9 @@ replies with an *echo*. Filters come back in two ways:
   Links are FIFO, so once the echoes have arrived, so have the filters.
 * The subscriber sends them, as `Sub`. That looks like a new subscription, so its broker *announces*
   that the filter is old. The announcement is a probe whose token begins with `RESTORED`.
+
+A new subscription also travels as `BsubClaim` if it lists several filters. It must not get earlier
+events, so a probe precedes it whose token is `LISTED` and the version of those filters.
 """
 
 from __future__ import annotations
@@ -42,6 +45,7 @@ from .codec import Echo, Probe
 from .probes import Probes
 
 RESTORED = "restored-"
+LISTED = "listed-"
 SURVEY_SECONDS = 0.1
 # How long events are still kept after all brokers have answered, so that clients can return. The
 # time is fixed because the brokers may have forgotten whom to wait for.
@@ -74,6 +78,7 @@ class Recovery:
         # For each subscriber, the number of events that were published before it was known.
         self.missed: dict[SubscriberId, int] = {}
         self.replayed: dict[SubscriberId, set[FilterId]] = {}
+        self.listed: dict[SubscriberId, str] = {}  # the token of each one's last `LISTED` probe
 
     async def run(self) -> None:
         """Survey until every broker answers, wait for returning clients, and free the events."""
@@ -87,6 +92,7 @@ class Recovery:
         self.kept.clear()
         self.missed.clear()
         self.replayed.clear()
+        self.listed.clear()
 
     def on_echo(self, echo: Echo) -> None:
         """Handle the result of one of this broker's own probes."""
@@ -122,7 +128,9 @@ class Recovery:
         if self.has_reached_all:
             return
         if isinstance(message, BsubClaim):
-            self.replay(message.subscriber)
+            is_new = self.listed.pop(message.subscriber, "") == f"{LISTED}{message.t}"
+            if not is_new:
+                self.replay(message.subscriber)
         # A restarted client looks like a new subscriber. It is really an old one if a neighbour
         # knows an earlier version of its filters. In that case, tell all brokers.
         versions: tuple[tuple[SubscriberId, int], ...] = ()
@@ -139,7 +147,13 @@ class Recovery:
         self.replay(subscriber)
         self.probes.on_probe(self.name, Probe(subscriber, RESTORED + secrets.token_hex(8)))
 
+    def announce_list(self, subscriber: SubscriberId, version: int) -> None:
+        """Tell every reachable broker that this version of the filters is new, not relearned."""
+        self.probes.on_probe(self.name, Probe(subscriber, f"{LISTED}{version}"))
+
     def on_probe(self, probe: Probe) -> None:
+        if probe.token.startswith(LISTED) and not self.has_reached_all:
+            self.listed[probe.subscriber] = probe.token
         if probe.token.startswith(RESTORED):
             self.replay(probe.subscriber)
 

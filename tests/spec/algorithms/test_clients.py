@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -192,3 +193,30 @@ def test_answer_of_a_subscriber_without_filters(repeats_uns, asked, listed, send
     subscriber = replace(HOME, wants=(), asked=asked)
     rules = replace(TIMED, repeats_uns=repeats_uns)
     assert clients.on_filters(subscriber, Filters(listed), rules).sends == sends
+
+
+LISTING = replace(TIMED, lists_filters=True)
+
+
+def test_each_sub_and_uns_lists_the_other_filters_except_the_first_messages() -> None:
+    first = clients.attach(NEW, "b1", LISTING)
+    assert first.sends == (Sub("f1", "s1", 1), Sub("f2", "s1", 2))
+    assert first.subscriber.last_filter_change == 0
+    later = clients.on_filters(HOME, Filters(("f2", "f3"), t=2), LISTING)
+    assert later.sends == (
+        Sub("f1", "s1", 3, others=("f2",)),
+        Uns("f3", "s1", 4, others=("f1", "f2")),
+    )
+    assert later.subscriber.last_filter_change == 4
+
+
+@pytest.mark.parametrize(("version", "repeats"), [(0, False), (3, True), (4, False), (5, False)])
+def test_subscriber_repeats_a_sub_if_the_right_filters_have_an_old_version(version, repeats):
+    s = replace(HOME, sent=5, last_filter_change=4)
+    reaction = clients.on_filters(s, Filters(("f1", "f2"), t=version), LISTING)
+    assert reaction.sends == ((Sub("f1", "s1", 6, others=("f2",)),) if repeats else ())
+
+
+def test_filters_of_a_variants_own_message_need_no_version() -> None:
+    message: Any = SimpleNamespace(filters=("f1", "f2"))
+    assert clients.on_filters(HOME, message, TIMED).sends == ()

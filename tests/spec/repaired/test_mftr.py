@@ -158,7 +158,7 @@ def test_broker_sends_a_migrating_client_its_filters_and_reverses_its_route() ->
     """Pseudocode lines 33–35."""
     i = B.joined_by("s1")
     reaction = alg3.on_mig(i, "s1", Mig("s1", "b9", 3, 0), RULES)  # type: ignore[arg-type]
-    assert sends(reaction) == [("s1", Filters(("f1",))), ("b2", turn_message("s1", t=3))]
+    assert sends(reaction) == [("s1", Filters(("f1",), t=2)), ("b2", turn_message("s1", t=3))]
     assert subscription(reaction.broker) == ("s1", ("f1",), 2)
 
 
@@ -175,6 +175,29 @@ def test_subscription_change_is_flooded_with_the_version_it_builds_on() -> None:
     assert sends(reaction)[0] == ("b2", UnsSince("f1", "s2", 5, 4))
 
 
+@pytest.mark.parametrize(
+    ("message", "filters", "flooded"),
+    [
+        (Sub("f2", "s2", 3, others=("f1",)), ("f1", "f2"), SubSince("f2", "s2", 3, 1)),
+        (Sub("f1", "s2", 3, others=("f2",)), ("f1", "f2"), BsubClaim("s2", ("f1", "f2"), 3, False)),
+        (Uns("f1", "s2", 3, others=("f2",)), ("f2",), BsubClaim("s2", ("f2",), 3, False)),
+    ],
+)
+def test_broker_floods_all_filters_only_if_it_lacked_a_listed_one(
+    message: Any, filters: tuple[str, ...], flooded: Any
+) -> None:
+    reaction = alg3.on_change_of_subscriber(B, "s2", message, RULES)
+    assert subscription(reaction.broker, "s2") == ("s2", filters, 3)
+    assert sends(reaction) == [("b2", flooded), ("b3", flooded)]
+
+
+def test_first_version_of_a_stranger_has_all_listed_filters_and_is_a_claim() -> None:
+    message: Any = Sub("f1", "s2", 4, others=("f2",))
+    reaction = alg3.on_change_of_subscriber(START, "s2", message, RULES)
+    claim = BsubClaim("s2", ("f1", "f2"), 4, True)
+    assert sends(reaction) == [("b2", claim), ("b3", claim)]
+
+
 def test_subscription_change_applies_only_to_the_version_it_builds_on() -> None:
     """Pseudocode lines 45–53."""
     reaction = alg3.on_change(B, "b2", SubSince("f2", "s1", 3, 2), RULES)  # type: ignore[arg-type]
@@ -186,7 +209,7 @@ def test_subscription_change_applies_only_to_the_version_it_builds_on() -> None:
     assert (reaction.broker, sends(reaction)) == (B, [("b2", BqueryNumber("s1", 2))])
     assert alg3.on_change(B, "b2", SubSince("f2", "s1", 2, 1), RULES) == (B, ())  # type: ignore[arg-type]
     home = alg3.on_change(B, "b2", UnsSince("f1", "s2", 3, 1), RULES)  # type: ignore[arg-type]
-    assert sends(home) == [("b3", UnsSince("f1", "s2", 3, 1)), ("s2", Filters(()))]
+    assert sends(home) == [("b3", UnsSince("f1", "s2", 3, 1)), ("s2", Filters((), t=3))]
 
 
 def test_subscription_update_for_a_new_subscriber_is_forwarded_with_its_route() -> None:
@@ -205,7 +228,7 @@ def test_subscription_update_for_a_new_subscriber_is_forwarded_with_its_route() 
     )
     assert alg3.on_bsub(B, "b2", BsubClaim("s1", ("f2",), 2, False), RULES) == (B, ())  # type: ignore[arg-type]
     home = alg3.on_bsub(B, "b2", BsubClaim("s2", ("f2",), 3, False), RULES)  # type: ignore[arg-type]
-    assert sends(home)[-1] == ("s2", Filters(("f2",)))
+    assert sends(home)[-1] == ("s2", Filters(("f2",), t=3))
 
 
 def test_broker_answers_a_query_with_an_older_version_with_its_subscriptions() -> None:

@@ -2,12 +2,13 @@
 (* The two scenarios of LostEvent, EndlessRun and RepairPasses. Nodes.tla explains the fields.
    Both have three brokers, with b1 as the parent of b2 and b3. The subscriber s1 starts at b3, and
    wants the one event, e1. The network is the most favourable one: both ends detect a link failure
-   at once, and a link that is up loses nothing.                                                *)
+   at once, and a link that is up loses nothing. A model of your own can use Move and
+   ThreeBrokers too.                                                                            *)
 
-LOCAL Move(id, do, x, y, after, quiescent) ==
+Move(id, do, x, y, after, quiescent) ==
   [id |-> id, do |-> do, x |-> x, y |-> y, after |-> after, quiescent |-> quiescent]
 
-LOCAL ThreeBrokers(protocol, hopTest, publisherAt, moves) ==
+ThreeBrokers(protocol, hopTest, publisherAt, moves) ==
   [protocol    |-> protocol,
    readings    |-> [queue |-> "per-entry", hop_test |-> hopTest, children |-> "all-but-old",
                     return_to |-> "table", reroot |-> "every-changed-hop"],

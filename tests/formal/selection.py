@@ -57,6 +57,8 @@ BUNDLED = bundled()
 OWN = sorted(path.stem for path in (HERE / "scenarios").glob("*.toml"))
 RANDOM = [f"random-{seed}" for seed in SEEDS]
 SMALL = [case for case, states in BUNDLED.items() if states <= CI_STATES]
+# Without one of its rules for versions, the repair loses a filter in each of these.
+ERASED_FILTERS = [Case(s, REPAIR, "real") for s in ("stranger-then-merge", "retaken-then-merge")]
 
 CI_CASES = [
     # The real world has more kinds of step, so the ideal one serves only where that is too large.
@@ -67,6 +69,7 @@ CI_CASES = [
     *(case for s in SENSITIVE for case in with_other_readings(s, "real")),
     Case("free-cut-and-merge", REPAIR, "ideal"),  # no smaller one has a free merge
     Case("late-unsubscribe-meets-queue", REPAIR, "ideal"),  # nor an UNS that passes a queue
+    *(case for case in ERASED_FILTERS if case not in SMALL),
 ]
 SLOW_CASES = [
     *(case for case, n in BUNDLED.items() if n <= MAX_STATES and case not in CI_CASES),

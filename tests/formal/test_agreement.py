@@ -73,6 +73,14 @@ def test_a_violation_that_only_one_side_sees_is_a_difference(case, graphs):
     assert difference(case, blind).lines == ["only in roamcheck: violates delivered"]
 
 
+@pytest.mark.parametrize("case", [Case("stranger-then-merge", REPAIR, "real")], ids=str)
+def test_states_with_one_view_must_have_the_same_successors(case, graphs):
+    view, facts = next(iter(graphs[case].facts.items()))
+    successors = graphs[case].successors[view]
+    with pytest.raises(tlc.TlcError, match="behave differently"):
+        tlc.merged([(case, view, facts, successors), (case, view, facts, [])])
+
+
 def test_the_script_compares_both_worlds(capsys):
     assert compare.main(["--reading", "hop-test=listed", "broker-migration-far"]) == 0
     assert capsys.readouterr().out.count("roamcheck has the same") == 2

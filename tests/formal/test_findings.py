@@ -4,6 +4,8 @@ import pytest
 
 from formal import tlc
 from formal.case import PROPERTIES, PUBLISHED, REPAIR, Case
+from formal.selection import ERASED_FILTERS
+from formal.tlc import Verdict
 from formal.translator import READINGS, UnspecifiedError
 from support.findings import FINDINGS, LITERAL_ONLY, settings_in
 
@@ -37,7 +39,7 @@ def repaired(row):
 
 def failure(name):
     """Return what `tlc.check` returns if the named property is violated."""
-    return "liveness" if name.startswith("eventual") else tlc.formula(name)
+    return Verdict.LIVENESS_VIOLATED if name.startswith("eventual") else Verdict.SAFETY_VIOLATED
 
 
 def each_of(rows):
@@ -68,13 +70,26 @@ def test_tlc_finds_the_failure(row):
 def test_tlc_passes_the_fair_reading_that_fixes_the_row(row):
     fix = settings_in(row.fix)
     assert fix.keys() <= READINGS.keys()
-    assert tlc.check([published(row, fix)], [row.settings["property"]]) is None
+    assert tlc.check([published(row, fix)], [row.settings["property"]]) is Verdict.PASSED
 
 
 @pytest.mark.parametrize("is_large", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_tlc_passes_the_repair_on_the_rows(is_large):
     rows = [row for row in ROWS if row not in NEEDS_A_LAYER and (row.scenario in LARGE) == is_large]
-    assert tlc.check(sorted({*map(repaired, rows)}), REPAIR_PROMISES) is None
+    cases = sorted({*map(repaired, rows), *([] if is_large else ERASED_FILTERS)})
+    assert tlc.check(cases, REPAIR_PROMISES) is Verdict.PASSED
+
+
+@pytest.mark.parametrize(
+    ("scenario", "undone"),
+    [
+        ("stranger-then-merge", "Missing(i, m) == {}"),  # a broker ignores the listed filters
+        ("retaken-then-merge", "Outdated(c, m) == FALSE"),  # a subscriber ignores the version
+    ],
+)
+def test_tlc_finds_the_lost_event_if_a_fix_of_the_repair_is_undone(scenario, undone):
+    case = Case(scenario, REPAIR, "real")
+    assert tlc.check([case], ["delivered"], undone) is Verdict.SAFETY_VIOLATED
 
 
 @each_of(NEEDS_A_LAYER)

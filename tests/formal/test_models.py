@@ -3,12 +3,17 @@
 import pytest
 
 from formal import tlc
+from formal.tlc import Verdict
 
-OUTCOMES = {"LostEvent": "Delivered", "EndlessRun": "liveness", "RepairPasses": None}
+OUTCOMES = {
+    "LostEvent": Verdict.SAFETY_VIOLATED,
+    "EndlessRun": Verdict.LIVENESS_VIOLATED,
+    "RepairPasses": Verdict.PASSED,
+}
 
 
 def test_every_model_has_an_outcome_here_and_a_row_in_the_readme():
-    configs = {path.stem for path in tlc.SPECIFICATION.glob("*.cfg")}
+    configs = {path.stem for path in tlc.SPECIFICATION.glob("*.cfg") if "_TTrace_" not in path.name}
     assert configs - {"Algorithms", "Repair"} == OUTCOMES.keys()
     readme = (tlc.SPECIFICATION / "README.md").read_text(encoding="utf-8")
     assert [model for model in OUTCOMES if f"| `{model}` |" not in readme] == []
@@ -23,6 +28,57 @@ def test_every_model_has_an_outcome_here_and_a_row_in_the_readme():
     ],
 )
 def test_tlc_gives_the_stated_outcome(model, outcome):
-    output = tlc.run([model])
-    assert tlc.violation(output) == outcome
-    assert ('"receives"' in output) == (outcome is not None)  # a counterexample names its steps
+    verdict, output = tlc.run([model])
+    assert verdict is outcome
+    # A counterexample names its steps.
+    assert ('"receives"' in output) == (outcome is not Verdict.PASSED)
+
+
+def run_own_model(definitions, config):
+    """Return TLC's verdict on a reader's model, which builds on Examples.tla."""
+    model = f"---- MODULE Own ----\nEXTENDS Algorithms, Captions, Examples\n{definitions}\n====\n"
+    verdict, _ = tlc.run(["Own"], {"Own.tla": model, "Own.cfg": config})
+    return verdict
+
+
+def config_of(model):
+    return (tlc.SPECIFICATION / f"{model}.cfg").read_text(encoding="utf-8")
+
+
+@pytest.mark.usefixtures("tlc_jar")
+@pytest.mark.parametrize(
+    "name", ["EventualQuiescence", pytest.param("EventualDelivery", marks=pytest.mark.slow)]
+)
+def test_a_move_that_waits_for_a_rest_does_not_hide_an_endless_run(name):
+    model = r"""
+Moves == RacingMoves("mft-pubsub", "listed").moves
+         \cup {Move("last", "detach", "p1", "none", {"back"}, TRUE)}
+Model == "waiting" :> ThreeBrokers("mft-pubsub", "listed", "b2", Moves)"""
+    config = config_of("EndlessRun").replace("EventualQuiescence", name)
+    assert run_own_model(model, config) is Verdict.LIVENESS_VIOLATED
+
+
+@pytest.mark.usefixtures("tlc_jar")
+def test_a_filter_that_has_no_name_is_rejected():
+    model = """
+Model == "renamed" :> [ClientThenBroker("mft-pubsub", "message") EXCEPT
+                         !.clients.s1.filters = {"hot"}, !.events.e1.matches = {"hot"}]"""
+    assert run_own_model(model, config_of("LostEvent")) is Verdict.FALSE_ASSUMPTION
+
+
+@pytest.mark.usefixtures("tlc_jar")
+def test_each_kind_of_omission_makes_a_scenario_incomplete():
+    # One run serves all rows. TLC reaches the lost event only if each assumption is true.
+    omissions = [
+        '!.clients.s1.filters = {"hot"}',
+        '!.events.e1.matches = {"hot"}',
+        '!.moves = {Move("add", "subscribe", "s1", "hot", {}, FALSE)}',
+        '!.moves = {Move("add", "subscribe", "p1", "f1", {}, FALSE)}',
+        "!.names = Tail(@)",  # a broker
+        "!.names = SubSeq(@, 1, 5)",  # a client
+        '!.names = Append(@, "f1")',
+        "!.subscribers = {}",
+    ]
+    lines = ['Model == "whole" :> ClientThenBroker("mft-pubsub", "message")']
+    lines += [f'ASSUME ~IsComplete([Model["whole"] EXCEPT {each}])' for each in omissions]
+    assert run_own_model("\n".join(lines), config_of("LostEvent")) is Verdict.SAFETY_VIOLATED

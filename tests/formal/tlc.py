@@ -4,6 +4,8 @@ import json
 import re
 import shutil
 import subprocess
+from collections import Counter
+from enum import IntEnum
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -11,11 +13,11 @@ from typing import NamedTuple
 
 from formal.case import HERE, MODULES, PROPERTIES, ROOT
 from formal.jar import jar_path
-from formal.views import View, tlc_view
+from formal.views import View, is_recorded, tlc_view
 from roamcheck.checker.cluster.gateway import find_java
 
 SPECIFICATION = ROOT / "spec" / "formal"
-PASSED = "No error has been found"
+LEFTOVERS = ("states", "*_TTrace_*")  # what a reader's own runs of TLC leave in that folder
 # These replacements, in this order, turn a TLA+ value that TLC prints into JSON. A record becomes
 # an object, a set or sequence becomes a list, and another function becomes a list of pairs.
 TO_JSON = [
@@ -29,6 +31,15 @@ java = cache(find_java)
 
 class TlcError(Exception):
     """TLC could not evaluate the specification."""
+
+
+class Verdict(IntEnum):
+    """TLC's exit codes. Unlike its wording, they are the same in each version."""
+
+    PASSED = 0
+    FALSE_ASSUMPTION = 10
+    SAFETY_VIOLATED = 12
+    LIVENESS_VIOLATED = 13
 
 
 class Graph(NamedTuple):
@@ -48,9 +59,13 @@ def formula(name):
 
 
 def run(arguments, files=None):
-    """Return what TLC prints in a copy of spec/formal/, to which `files` adds texts by name."""
+    """Return TLC's verdict and output. Raises TlcError.
+
+    TLC runs in a copy of spec/formal/, to which `files` adds texts by name.
+    """
     with TemporaryDirectory() as folder:
-        shutil.copytree(SPECIFICATION, folder, dirs_exist_ok=True)
+        ignore = shutil.ignore_patterns(*LEFTOVERS)
+        shutil.copytree(SPECIFICATION, folder, ignore=ignore, dirs_exist_ok=True)
         shutil.copy(HERE / "Survey.tla", folder)
         for name, text in (files or {}).items():
             Path(folder, name).write_text(text, encoding="utf-8")
@@ -59,11 +74,15 @@ def run(arguments, files=None):
         options.append(f"-Djava.io.tmpdir={folder}")  # TLC unpacks its standard modules there
         command = [java(), *options, "-cp", jar_path(), "tlc2.TLC", *arguments]
         done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
-    return done.stdout + done.stderr
+    output = done.stdout + done.stderr
+    if done.returncode not in list(Verdict):
+        messages = "\n".join(line for line in output.splitlines() if not line.startswith('"<<'))
+        raise TlcError(f"TLC exited with {done.returncode}:\n{messages[:6000]}")
+    return Verdict(done.returncode), output
 
 
 def run_cases(cases, config, definitions=""):
-    """Return what TLC prints for cases of one module. `name` numbers the cases from 1."""
+    """Return TLC's verdict and output for cases of one module. `name` numbers the cases from 1."""
     (module,) = {MODULES[case.protocol] for case in cases}
     records = ",\n  ".join(case.record() for case in cases)
     model = [
@@ -82,26 +101,22 @@ def run_cases(cases, config, definitions=""):
     return run(["-deadlock", "-nowarning", "Cases"], files)
 
 
-def violation(output):
-    """Return the invariant that TLC found violated, "liveness", or None. Raises TlcError."""
-    if PASSED in output:
-        return None
-    if "Temporal properties were violated" in output:
-        return "liveness"
-    invariant = re.search(r"Invariant (\w+) is violated", output)
-    if not invariant:
-        raise TlcError(output[-3000:])
-    return invariant[1]
+def check(cases, properties, replaced=None):
+    """Let TLC check the properties in its ordinary way, and return its verdict.
 
-
-def check(cases, properties):
-    """Let TLC check the properties in its ordinary way, and return the first `violation`."""
+    `replaced` is a definition such as "Outdated(c, m) == FALSE". It overrides the specification's
+    operator of that name.
+    """
     config = ["SPECIFICATION Spec"]
+    if replaced:
+        operator = replaced.partition("(")[0]
+        config.append(f"CONSTANT {operator} <- Other{operator}")
     for name in properties:
         config.append(
             f"{'PROPERTY' if name.startswith('eventual') else 'INVARIANT'} {formula(name)}"
         )
-    return violation(run_cases(cases, "\n".join(config)))
+    verdict, _ = run_cases(cases, "\n".join(config), f"Other{replaced}" if replaced else "")
+    return verdict
 
 
 def parse(line):
@@ -123,29 +138,47 @@ def survey(cases):
     """Return TLC's graph of each of these cases of one module. Raises TlcError."""
     names = sorted({name for case in cases for name in PROPERTIES[case.protocol]})
     fields = ", ".join(f"{each} |-> {each}" for each in map(formula, ["quiescent", *names]))
-    output = run_cases(cases, "INIT Init NEXT Surveyed", f"Surveyed == Survey([{fields}])")
-    if PASSED not in output:
-        messages = (line for line in output.splitlines() if not line.startswith('"<<'))
-        raise TlcError("\n".join(messages)[:6000])
+    definition = f"Surveyed == Survey([{fields}])"
+    verdict, output = run_cases(cases, "INIT Init NEXT Surveyed", definition)
+    if verdict is not Verdict.PASSED:
+        raise TlcError(output[-3000:])
 
     shared = {}  # equal facts are stored once, since most are in many states
+    first_brokers = {case: frozenset(case.system().config.layout().first_brokers) for case in cases}
 
     @cache
-    def view_of(text):
-        return View(shared.setdefault(fact, fact) for fact in tlc_view(parse(f'"{text}"')))
+    def view_of(text, brokers):
+        facts = (fact for fact in tlc_view(parse(f'"{text}"')) if is_recorded(fact, brokers))
+        return View(shared.setdefault(fact, fact) for fact in facts)
 
-    found = {case: Graph({}, {}) for case in cases}
-    successors = []
+    states = []
     for line in output.splitlines():
         if state := re.fullmatch(r'"<<\\"state\\", (\d+), (.*), (\[[^[]*\])>>"', line):
             case = cases[int(state[1]) - 1]
-            view, holds = view_of(state[2]), parse(f'"{state[3]}"')
+            view, holds = view_of(state[2], first_brokers[case]), parse(f'"{state[3]}"')
             facts = [("violates", p) for p in PROPERTIES[case.protocol] if not holds[formula(p)]]
-            found[case].facts[view] = View([("quiescent", holds["Quiescent"]), *facts])
-            successors = found[case].successors[view] = []
+            successors = []
+            states.append(
+                (case, view, View([("quiescent", holds["Quiescent"]), *facts]), successors)
+            )
         elif successor := re.fullmatch(r'"<<\\"successor\\", (.*)>>"', line):
-            successors.append(view_of(successor[1]))
-    states = sum(len(graph.facts) for graph in found.values())
-    if f" {states} distinct states found, 0 states left" not in output:
-        raise TlcError(f"TLC has other states than the {states} views:\n{output[-600:]}")
+            successors.append(view_of(successor[1], first_brokers[case]))
+    if f" {len(states)} distinct states found, 0 states left" not in output:
+        raise TlcError(f"TLC has other states than the {len(states)} printed:\n{output[-600:]}")
+    return merged(states)
+
+
+def merged(states):
+    """Return the graph of each case, from its (case, view, facts, successors) rows.
+
+    States that differ only in what roamcheck does not record have one view. They must have the same
+    facts and successors, which shows that the omission changes no verdict. Raises TlcError if not.
+    """
+    found = {}
+    for case, view, facts, successors in states:
+        graph = found.setdefault(case, Graph({}, {}))
+        first_facts = graph.facts.setdefault(view, facts)
+        first_successors = graph.successors.setdefault(view, successors)
+        if first_facts != facts or Counter(first_successors) != Counter(successors):
+            raise TlcError(f"{case}: states that behave differently have the view {set(view)}")
     return found

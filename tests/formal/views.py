@@ -1,8 +1,9 @@
 """Describe a state of TLC and a state of roamcheck in the same terms.
 
 A view is a set of facts, such as ("R", "b1", "f1", "b2", "s1") for an entry of b1's routing table.
-It has all that nodes store or send, the links, the moves that are left, and the events that are
-owed. Empty and initial values have no fact. The letters are those of spec/formal/.
+It has all that nodes store or send, the links, the moves that are left, and the ghosts that say
+what must be delivered. Empty and initial values have no fact.
+The letters are those of spec/formal/.
 """
 
 from dataclasses import astuple, fields
@@ -20,8 +21,8 @@ View = frozenset
 
 # The specification's names for the first fields of each class. Later fields keep their own names.
 MESSAGE_FIELDS = {
-    messages.Sub: "f s t h",
-    messages.Uns: "f s t h",
+    messages.Sub: "f s t h X",
+    messages.Uns: "f s t h X",
     messages.Mig: "s b t h",
     messages.Pub: "e for",
     messages.Rep: "e s",
@@ -113,6 +114,8 @@ def tlc_view(w):
             yield "last", x, node["last"]
         if node["t"]:
             yield "t", x, node["t"]
+        if node["changed"]:
+            yield "changed", x, node["changed"]
         if node["got"]:
             yield "got", x, *node["got"]
     for name in ("chan", "back"):
@@ -124,8 +127,19 @@ def tlc_view(w):
     yield from (("done", move) for move in w["done"])
     yield from (("left", name.replace("_", "-"), n) for name, n in rows(w["left"]) if n)
     yield from (("roaming", s) for s in w["roaming"])
-    yield from (("owed", *pair) for pair in w["owed"])
+    for ghost in ("owed", "unrouted", "barred", "known", "gone"):
+        yield from ((ghost, *row) for row in w[ghost])
     yield from (("published", c, *events) for c, events in rows(w["published"]) if events)
+
+
+def is_recorded(fact, first_brokers):
+    """Return whether roamcheck keeps this fact of TLC's, if publishers reach only these brokers.
+
+    To save states, roamcheck records a rest only as far as a publication can depend on it.
+    """
+    if fact[0] == "known":
+        return fact[3] in first_brokers
+    return fact[0] != "gone" or bool(first_brokers)
 
 
 # ---- roamcheck -----------------------------------------------------------------------------------
@@ -171,6 +185,12 @@ def roamcheck_client(client):
     yield from (("F", c, f) for f in client.wants)
     yield from (("asked", c, f) for f in client.asked)
     yield from (("owed", e, c) for e in client.owed)
+    yield from (("unrouted", e, c) for e in client.owed_since_rest)
+    yield from (("barred", e, c) for e in client.barred_since_rest)
+    yield from (("known", c, f, b) for f, b in client.known_since_rest)
+    yield from (("gone", c, f) for f in client.gone_since_rest)
+    if client.last_filter_change:
+        yield "changed", c, client.last_filter_change
     if client.broker:
         yield "last", c, client.broker
     if client.sent:

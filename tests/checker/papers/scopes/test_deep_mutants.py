@@ -7,7 +7,7 @@ from roamcheck.checker.papers.mutants import MUTANTS
 
 SCOPES = {  # a scope of two brokers that shows each mutant
     "mftr-1-l20-forgets-unnumbered": {"pending": 2},
-    "mftr-3-l49-clears-queue": {"pending": 2},
+    "mftr-3-l49-clears-queue": {"pending": 3},
     "mftr-3-l52-only-uns": {"pending": 2, "filters": 2},
     "mftr-3-l61-clears-queue": {"concurrent_moves": 2},
 }

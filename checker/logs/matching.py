@@ -11,6 +11,7 @@ environment, such as a link going down.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import chain
@@ -34,14 +35,18 @@ from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.codec import matches
 from roamcheck.model.runtime.log import RAISED, LogCodec, actor_of, log_line
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.values.added_fields import without_unhashed
 from roamcheck.nodes.values.identity import ExactTuple
 
+from .marker import before_version_4
 from .reader import LogLine, NodeLog
 
 if TYPE_CHECKING:
     from .playback import LoggedReadings
 
 MAX_CACHED_STEPS = 100_000
+# Finds a key of `VERSION_4_KEYS` in a log: a list of filters' names, or `t` in FILTERS.
+VERSION_4_KEY = re.compile(rb'"others"\s*:\s*\[\s*"|"FILTERS"[^{}]*"t"\s*:|"t"\s*:[^{}]*"FILTERS"')
 SINGLE_NODE_ACTIONS = {  # action: its log event, and the arguments that name node and peer
     "deliver": ("take", "to", "from"),
     "deliver again later": ("take", "to", "from"),
@@ -126,6 +131,15 @@ class Matcher:
         self.layout = layout
         self.codec = codec
         self.logs = logs
+        # Older logs of the repair lack two fields of its messages, which are then not compared.
+        self.predates_lists = (
+            isinstance(layout, ScenarioLayout)
+            and layout.family.rules.lists_filters
+            and not any(VERSION_4_KEY.search(log.text) for log in logs.values())
+        )
+        self.is_corrected = False  # whether those fields have changed the effect of a step
+        if self.predates_lists:
+            self.codec = codec._replace(encode=lambda value: before_version_4(codec.encode(value)))
         self.readings: Mapping[str, LoggedReadings] = {}  # by node, if the model reads clocks
         # The values of a scenario have fixed types, so Python's faster equality is exact.
         self.matches = eq if isinstance(layout, ScenarioLayout) else matches
@@ -304,7 +318,11 @@ class Matcher:
                 self.cache[key] = context
             else:
                 before = dict(zip(step.footprint.reads, values, strict=True))
-                self.cache[key] = context, tuple(self.expected_lines(step, context, before))
+                lines = tuple(self.expected_lines(step, context, before))
+                if self.predates_lists and (former := without_unhashed(head)) != head:
+                    old = self.execute(number, former, values)
+                    self.is_corrected |= isinstance(old, Disabled) or old[1] != lines
+                self.cache[key] = context, lines
         return self.cache[key]  # type: ignore[no-any-return]
 
     def expected_lines(

@@ -23,6 +23,7 @@ from roamcheck.model.compiler.channels import sort_key
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.values.added_fields import unhashed_names
 from roamcheck.nodes.values.identity import attributes, is_same, memoize
 
 from .definitions import definitions, is_reference
@@ -159,7 +160,8 @@ def decompositions(value: Any) -> Iterator[dict[str, Any]]:
         yield {"$args": (value.value,)}  # a combination of flags
     elif not is_reference(value):
         if (names := field_names(kind)) is not None:
-            yield {name: getattr(value, name) for name in names}
+            optional = unhashed_names(kind)  # earlier releases reject such a field
+            yield {n: getattr(value, n) for n in names if n not in optional or getattr(value, n)}
         state = {"$state": tuple(sorted(attributes(value).items()))}
         if base := base_of(kind):
             # `str(value)` would call a subclass's own `__str__`.
@@ -196,7 +198,7 @@ def build(kind: Any, parts: Mapping[str, Any]) -> Any:
             object.__setattr__(value, name, part)
         return value
     names = field_names(kind) or ()
-    if parts.keys() != set(names):
+    if parts.keys() | unhashed_names(kind) != set(names):
         raise ValueError(f"expected the fields {[*names]}, got {[*parts]}")
     return kind(**parts)
 

@@ -27,6 +27,7 @@ from functools import lru_cache, partial
 from types import CellType, GeneratorType, MethodType, SimpleNamespace
 from typing import Generic, Protocol
 
+from roamcheck.nodes.values.added_fields import unhashed_names
 from roamcheck.nodes.values.identity import is_standard
 
 from .adapters import SCALARS
@@ -171,11 +172,12 @@ class Summarizer:
             parts = sorted(map(entry_digest, parts))
         attributes = []
         if has_stable_attributes(layout.kind):
+            unhashed = unhashed_names(layout.kind)
             attributes = [
                 (label, self.term(value, depth - 1))
                 for label, value in zip(names, values, strict=True)
                 # Skip ".0", the source of a generator expression, which changed type in 3.15.
-                if label != ".0" and not label.endswith("__")
+                if label != ".0" and not label.endswith("__") and label.lstrip(".") not in unhashed
             ]
         if not parts and not attributes:
             return self.label(name)

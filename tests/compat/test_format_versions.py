@@ -41,6 +41,7 @@ FILES = {
     "log/1": "0.2.0/logs/store.ndjson",
     "log/2": "0.2.0/logs/writer.ndjson",
     "log/3": "0.8.0/logs/n00.ndjson",
+    "log/4": "listed-filters/logs/s1.ndjson",
     "network/1": "0.2.0/logs/network.json",
     "sweep/1": "c5a61bd/sweep/sweep.json",
     "sweep/2": "0.3.0/odds/sweep.json",
@@ -65,6 +66,7 @@ FILES = {
     "frontier 1": "e5db5db/frontier/checkpoint.json",
     "frontier 2": "c5a61bd/frontier/checkpoint.json",
     "broker/1": "633964c/connection.txt",
+    "broker/2": "listed-filters/connection.txt",
 }
 
 
@@ -219,9 +221,10 @@ def test_paired_costs_keep_their_marker_and_keys():
     assert {path for path in key_paths(old) if "dropped" not in path[:-1]} <= key_paths(new)
 
 
-def test_broker_answers_a_recorded_client_as_the_first_broker_did():
+@pytest.mark.parametrize("version", ["broker/1", "broker/2"])
+def test_broker_answers_a_recorded_client_as_the_first_broker_did(version):
     """The client subscribes, publishes an event, and receives it."""
-    lines = [line.split(b" ", 1) for line in sample("broker/1").read_bytes().splitlines(True)]
+    lines = [line.split(b" ", 1) for line in sample(version).read_bytes().splitlines(True)]
     requests = [line for sender, line in lines if sender == b"client"]
     recorded = [line for sender, line in lines if sender == b"broker" and b'"ack"' not in line]
 

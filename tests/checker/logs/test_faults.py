@@ -223,6 +223,8 @@ def test_trace_of_timed_logs_replays(tmp_path):
         ({**take("a", 1), "connection": 0}, 2),
         ({"do": "act", "action": 1}, 2),
         ({"do": "open_failed", "to": "a"}, 2),
+        (take("a", {"kind": "BMIG", "others": []}), 1),
+        (take("a", {"kind": "FRAME", "message": {"kind": "FILTERS", "t": 1}}), 4),
     ],
 )
 def test_log_is_marked_with_the_oldest_format_that_has_its_lines(event, version, tmp_path):

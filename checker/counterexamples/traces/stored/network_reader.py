@@ -24,6 +24,7 @@ from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postp
 from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.interface import Model, State
+from roamcheck.model.support.format_versions import parse_release
 from roamcheck.model.support.formats import (
     NETWORK_TRACE,
     NETWORK_TRACE_1,
@@ -33,7 +34,9 @@ from roamcheck.model.support.formats import (
     NETWORK_TRACE_5,
 )
 from roamcheck.model.support.text import digest_text
+from roamcheck.nodes.objects.forms import RECORD_LENGTH, subterms
 from roamcheck.nodes.snapshot import Digested
+from roamcheck.nodes.values.added_fields import unhashed_names
 from roamcheck.nodes.values.identity import former_canonical
 from roamcheck.nodes.violation import Violation
 
@@ -141,8 +144,10 @@ class NetworkRecording(Recording):
         )
         if is_detailed and self.is_edited and not super().has_state(number, state):
             return False
-        if self.is_followed_portably:
-            portable = self.inputs["portable_digests"]
+        portable = self.inputs.get("portable_digests")
+        # Only the portable digests omit the `UNHASHED` fields, which releases up to 0.13 lacked.
+        is_old = parse_release(self.inputs.get("version")) <= (0, 13)
+        if portable and (self.is_followed_portably or (is_old and has_unhashed_fields(state))):
             digests = (portable_digest(state, sorts_classes) for sorts_classes in (True, False))
             return number < len(portable) and portable[number] in digests
         exact = self.inputs.get("exact_digests") or ()
@@ -228,6 +233,19 @@ def lacks_released_digest(value: Any) -> bool:
     if is_dataclass(type(value)):
         value = tuple(getattr(value, each.name, None) for each in fields(value))
     return isinstance(value, tuple) and any(map(lacks_released_digest, value))
+
+
+def has_unhashed_fields(value: Any) -> bool:
+    """Return whether `value` contains an instance of a class with `UNHASHED` fields."""
+    if isinstance(value, Digested) and (frozen := value.frozen()):
+        form, references = frozen
+        names = {term[1] for term in subterms(form) if len(term) == RECORD_LENGTH}
+        return any(unhashed_names(references.resolve(name)) for name in names)
+    if is_dataclass(type(value)):
+        if unhashed_names(type(value)):
+            return True
+        value = tuple(getattr(value, each.name, None) for each in fields(value))
+    return isinstance(value, tuple) and any(map(has_unhashed_fields, value))
 
 
 def former_digests(state: State) -> tuple[str, str]:

@@ -86,7 +86,7 @@ def test_log_is_read_the_same_whatever_its_encoding_and_json_layout(variant, has
 
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_saved_log_of_a_newer_format_is_refused(variant, tmp_path):
-    text = '{"do":"end","x-format":"roamcheck-log/4"}\n'
+    text = '{"do":"end","x-format":"roamcheck-log/5"}\n'
     (tmp_path / "a.ndjson").write_bytes(VARIANTS[variant](text))
     with pytest.raises(FileError, match="newer version"):
         read_logs(tmp_path, {"by": ["a"]})

@@ -50,7 +50,8 @@ async def test_one_sub_at_a_stranger_erases_no_other_filter(brokers, monkeypatch
     sensor = await brokers.client("b1")
     states = [service.router for service in brokers.services.values()]
     await until(lambda: len({router.state.number("phone") for router in states}) == 1)
-    assert history and all(filters == [A, B] for filters in history)
+    assert history
+    assert all(filters == [A, B] for filters in history)
     await sensor.publish(B, "kept")
     await sensor.flush()
     await phone.resume()

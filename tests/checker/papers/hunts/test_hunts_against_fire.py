@@ -80,7 +80,15 @@ class Comparison:
 
     def compare_slots(self):
         for name, value in zip(self.layout.names, self.state, strict=True):
-            assert name == BUDGET or self.network.value(name) == value, (name, self.network.steps)
+            assert name == BUDGET or self.value(name) == value, (name, self.network.steps)
+
+    def value(self, name):
+        """Return the run's value. The model records no rest for a broker without publishers."""
+        value = self.network.value(name)
+        if name not in self.layout.subscriber:
+            return value
+        known = tuple((f, b) for f, b in value.known_since_rest if b in self.layout.first_brokers)
+        return replace(value, known_since_rest=known)
 
     def compare_states(self, changed):
         network = self.network

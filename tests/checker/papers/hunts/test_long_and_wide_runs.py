@@ -48,7 +48,7 @@ def short_match(i, e, rules):
     ("function", "slip", "seeds"),
     [
         (turns.flush, short_flush, LONG[::3]),
-        (filters.on_change, short_version, LONG[1:]),
+        (filters.on_change, short_version, [seed + 7 * LONG_PERIOD for seed in LONG[1:]]),
         (filters.send_filters, short_frame, WIDE),
         (events.matched, short_match, WIDE),
     ],

@@ -13,8 +13,10 @@ from roamcheck.strategies import trees
 PUBLISHED = "mft-pubsub"
 REPAIRED = "mft-pubsub-r"  # to test your variant of the repair, name its file here
 
-# The topics of each event. Every subscriber wants heat throughout, and smoke now and then.
+# The topics of each event. At first, every subscriber wants only heat.
 EVENTS = {"e1": {"heat"}, "e2": {"heat", "smoke"}, "e3": {"smoke"}}
+PROBES = {"heat": "e4", "smoke": "e5"}  # spare events, which test whether a broker has one filter
+TOPICS = EVENTS | {e: {topic} for topic, e in PROBES.items()}
 
 # For each kind of move: the budgets that allow it in a scenario, and the actions of its steps.
 MOVES = {
@@ -58,7 +60,7 @@ def scenario(layout, kinds, times=99, events=EVENTS):
         },
         "publishers": {"p1": {"at": layout.publisher}},
         "events": {
-            e: {"from": "p1", "attributes": dict.fromkeys(sorted(EVENTS[e]), 1)} for e in events
+            e: {"from": "p1", "attributes": dict.fromkeys(sorted(TOPICS[e]), 1)} for e in events
         },
         "start": {"subscriptions": "settled"},
         "free": budgets | {"publish": len(events)},
@@ -67,23 +69,18 @@ def scenario(layout, kinds, times=99, events=EVENTS):
 
 
 @cache  # a state is immutable, so runs can share their first
-def first_state(layout, protocol, kinds, acknowledged=False, readings=(), client_links="queued"):
-    reading = dict(readings) | ({"acknowledged-links": "on"} if acknowledged else {})
-    assumed = {"client-links": client_links}
-    return start(scenario(layout, kinds), protocol=protocol, reading=reading, assumptions=assumed)
+def first_state(layout, kinds, events=tuple(EVENTS), readings=(), links="queued", **options):
+    target = scenario(layout, kinds, events=events)
+    return start(target, reading=dict(readings), assumptions={"client-links": links}, **options)
 
 
 def steps(state, kind):
-    """Return the enabled steps of one kind.
-
-    Two are left out, after which an event would not be owed: to unsubscribe from heat, and to lose
-    an event before any broker has it.
-    """
+    """Return the enabled steps of one kind, but lose no event before a broker has it."""
     offered = [step for step in state.enabled if step.action in MOVES[kind][1]]
-    return [step for step in offered if "heat" not in step and not step.startswith("lose(p1")]
+    return [step for step in offered if not step.startswith("lose(p1")]
 
 
-def examples(count, **more):
+def examples(count, phases=(Phase.generate, Phase.shrink), **more):
     """Return seeded settings. With THOROUGH=10 in the environment, draw ten times as many anew."""
     factor = int(os.environ.get("THOROUGH", 0))
     return settings(
@@ -91,7 +88,7 @@ def examples(count, **more):
         derandomize=not factor,
         database=None,
         deadline=None,
-        phases=[Phase.generate, Phase.shrink],
+        phases=phases,
         report_multiple_bugs=False,
         suppress_health_check=[HealthCheck.too_slow, HealthCheck.filter_too_much],
         **more,

@@ -1,23 +1,106 @@
 """What is right, worked out with networkx. None of roamcheck's own properties is used here."""
 
+from typing import NamedTuple
+
 import networkx as nx
 
-from roamcheck import NotAtRest
+from roamcheck import NotAtRest, State
 
-from .networks import EVENTS, steps
+from .networks import TOPICS, steps
 
 
-def faults(state):
-    """Return the names of what is wrong in this state."""
+class Run(NamedTuple):
+    """A state, with the promises that were made on the way to it.
+
+    A subscriber that is attached while the network rests may rely on every connected broker to know
+    its filters, whatever their tables say later. If all brokers are connected, it may also rely on
+    them to have forgotten its other filters.
+    """
+
+    state: State
+    known: frozenset = frozenset()  # (subscriber, filter) that the publisher's broker must know
+    gone: frozenset = frozenset()  # (subscriber, filter) that every broker must have forgotten
+    accepted: frozenset = frozenset()  # the events that have reached the publisher's broker
+    owed: frozenset = frozenset()  # (subscriber, event) that must arrive
+    barred: frozenset = frozenset()  # (subscriber, event) that must not
+
+    def step(self, *labels):
+        run = self
+        for label in labels:
+            run = run.rested() if run.state.at_rest else run
+            run = run._replace(state=run.state.step(label)).revised().with_new_events(run.state)
+        return run
+
+    def settle(self, seed=None):
+        """Come to rest. The publisher goes first, since `State.settle` would hide its steps."""
+        run = self
+        while unaccepted(run.state) - run.accepted:
+            run = run.step(f"deliver(p1, {run.state.nodes['p1'].broker})")
+        return run._replace(state=run.state.settle(limit=300, seed=seed))
+
+    def rested(self):
+        graph, known, gone = self.state.graph, self.known, self.gone
+        for name, subscriber in self.state.subscribers.items():
+            if not subscriber.attached:
+                continue
+            if nx.has_path(graph, subscriber.broker, self.state.nodes["p1"].broker):
+                known |= {(name, f) for f in subscriber.wants}
+            if nx.is_connected(graph):
+                gone |= {(name, f) for f in subscriber.asked if f not in subscriber.wants}
+        return self._replace(known=known, gone=gone)
+
+    def revised(self):
+        """Withdraw the promises about filters that a subscriber has since dropped or retaken."""
+        subscribers = self.state.subscribers
+        wants = {name: {*subscriber.wants} for name, subscriber in subscribers.items()}
+        return self._replace(
+            known=frozenset((s, f) for s, f in self.known if f in wants[s]),
+            gone=frozenset((s, f) for s, f in self.gone if f not in wants[s]),
+            owed=frozenset((s, e) for s, e in self.owed if TOPICS[e] & wants[s]),
+            barred=frozenset(
+                (s, e)
+                for s, e in self.barred
+                if e in subscribers[s].received or not TOPICS[e] & wants[s]
+            ),
+        )
+
+    def with_new_events(self, before):
+        """Decide who must and who must not get the event that a broker has just accepted."""
+        new = {*self.state.nodes["p1"].published} - unaccepted(self.state) - self.accepted
+        owed, barred = self.owed, self.barred
+        for e in new:
+            due = self.known | entries(before)  # an entry is a promise too, even without a rest
+            for name, subscriber in self.state.subscribers.items():
+                matching = {(name, f) for f in TOPICS[e] & {*subscriber.asked}}
+                if any(f in subscriber.wants for _, f in matching & due):
+                    owed |= {(name, e)}
+                elif matching and matching <= self.gone:
+                    barred |= {(name, e)}
+        return self._replace(accepted=self.accepted | new, owed=owed, barred=barred)
+
+
+def unaccepted(state):
+    """Return the events on the publisher's link, where a frame may wrap them."""
+    messages = [getattr(m, "message", m) for sender, _, m in state.in_flight if sender == "p1"]
+    return {m.event for m in messages if hasattr(m, "event")}
+
+
+def entries(state):
+    """Return the pairs (subscriber, filter) in the table of the publisher's broker."""
+    return {(s, f) for f, _, s in state.brokers[state.nodes["p1"].broker].routing}
+
+
+def faults(run):
+    """Return the names of what is wrong in the run's present state."""
+    state = run.state
     graph, brokers, published = state.graph, state.brokers, state.nodes["p1"].published
     found = set() if nx.is_forest(graph) else {"cycle of links"}
     for name, subscriber in state.subscribers.items():
         if len(set(subscriber.received)) < len(subscriber.received):
             found.add("duplicate")
-        if any(
-            e not in published or not EVENTS[e] & {*subscriber.asked} for e in subscriber.received
-        ):
-            found.add("unwanted event")
+        for e in subscriber.received:
+            if e not in published or not TOPICS[e] & {*subscriber.asked} or (name, e) in run.barred:
+                found.add("unwanted event")
         if state.at_rest and subscriber.attached:
             # Each broker of its partition has just its filters, and points along the tree.
             for broker, path in nx.shortest_path(graph, target=subscriber.broker).items():
@@ -28,27 +111,26 @@ def faults(state):
     return found
 
 
-def healed(state, seed=None):
-    """Return the state at rest, once all subscribers are back and all partitions have merged."""
+def healed(run, seed=None):
+    """Return the run at rest, once all subscribers are back and all partitions have merged."""
     while True:
-        state = state.settle(limit=300, seed=seed)
-        returns = [step for step in steps(state, "move_client") if step.action == "attach"]
-        repairs = returns + steps(state, "merge")
+        run = run.settle(seed)
+        returns = [step for step in steps(run.state, "move_client") if step.action == "attach"]
+        repairs = returns + steps(run.state, "merge")
         if not repairs:
-            return state
-        state = state.step(repairs[0])
+            return run
+        run = run.step(repairs[0])
 
 
-def eventual_faults(state, seed=None):
-    """Return what is wrong after healing, when each subscriber must have every event on heat."""
+def eventual_faults(run, seed=None):
+    """Return what is wrong after healing, when each subscriber must have what it is owed."""
     try:
-        end = healed(state, seed)
+        end = healed(run, seed)
     except NotAtRest:
         return {"endless messages"}
     found = faults(end)
-    owed = {e for e in end.nodes["p1"].published if "heat" in EVENTS[e]}
-    for name, subscriber in end.subscribers.items():
-        queued = {e for broker in end.brokers.values() for e in broker.held(name)}
-        for e in owed - {*subscriber.received}:
-            found.add("stranded event" if e in queued else "lost event")
+    for name, e in end.owed:
+        if e not in end.state.subscribers[name].received:
+            is_queued = any(e in broker.held(name) for broker in end.state.brokers.values())
+            found.add("stranded event" if is_queued else "lost event")
     return found

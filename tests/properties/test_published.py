@@ -22,18 +22,20 @@ def scripts(kinds):
 
 
 def play(protocol, kinds, is_calm, layout, script, readings=()):
-    """Return the state after the script, and the steps that it chose."""
+    """Return the run of the script, and the steps that it chose."""
     allowed = (*kinds, "merge") if "partition" in kinds else tuple(kinds)  # the oracle merges
     # A hasty client's MIG could be dropped with a queued link. That loss would hide the race.
     links = "queued" if is_calm else "instant"
-    state, story = first_state(layout, protocol, allowed, readings=readings, client_links=links), []
+    first = first_state(layout, allowed, readings=readings, links=links, protocol=protocol)
+    run, story = oracle.Run(first), []
     for kind, choice in script:
-        offered = steps(state, kind) if kind else []
+        # Subscribers keep heat, so that most events are owed.
+        offered = [step for step in steps(run.state, kind) if "heat" not in step] if kind else []
         if offered:
             story.append(offered[choice % len(offered)])
-            state = state.step(story[-1])
-            state = state.settle() if is_calm else state
-    return state, story
+            run = run.step(story[-1])
+            run = run.settle() if is_calm else run
+    return run, story
 
 
 def test_a_migration_takes_the_two_messages_of_figure_3():
@@ -59,8 +61,8 @@ def test_a_migration_takes_the_two_messages_of_figure_3():
 @examples(20)
 @given(layout=layouts(), data=st.data())
 def test_one_move_at_a_time_is_safe(protocol, kinds, layout, data):
-    state, story = play(protocol, kinds, CALM, layout, data.draw(scripts(kinds)))
-    assert not oracle.eventual_faults(state), story
+    run, story = play(protocol, kinds, CALM, layout, data.draw(scripts(kinds)))
+    assert not oracle.eventual_faults(run), story
 
 
 # Hypothesis is told only the fault to look for, and the kinds of move that it may use.
@@ -104,20 +106,20 @@ OUR_PROPERTY = {
 def test_hypothesis_finds_and_shrinks_a_failure(name):
     fault, kinds, pace = FAILURES[name]
 
-    def fails(run):
-        state, _ = play(PUBLISHED, kinds, pace, *run)
-        return fault in oracle.eventual_faults(state)
+    def fails(drawn):
+        run, _ = play(PUBLISHED, kinds, pace, *drawn)
+        return fault in oracle.eventual_faults(run)
 
     runs = st.tuples(layouts("2-3", subscribers=1), scripts(kinds))
     layout, script = find(runs, fails, settings=examples(3000), random=Random(0))
-    state, story = play(PUBLISHED, kinds, pace, layout, script)
+    run, story = play(PUBLISHED, kinds, pace, layout, script)
     status, fair_faults = STATUS[name]
     print(f"\n{name}: {fault}", status, layout, *story, sep="\n    ")  # shown by pytest -s
     for k, (kind, _) in enumerate(script):  # the run has shrunk until each move is needed
         assert kind is None or not fails((layout, [*script[:k], (None, 0), *script[k + 1 :]]))
-    assert OUR_PROPERTY[fault] in oracle.healed(state).violated  # roamcheck agrees with the oracle
+    assert OUR_PROPERTY[fault] in oracle.healed(run).state.violated  # roamcheck agrees
     # A reading that the status names must explain the difference on its own.
     named = tuple(reading for reading in FAIR if f"{reading[0]}=" in status)
     for readings in (FAIR, named):
-        fair_state, fair_story = play(PUBLISHED, kinds, pace, layout, script, readings)
-        assert (fair_story, oracle.eventual_faults(fair_state)) == (story, fair_faults)
+        fair_run, fair_story = play(PUBLISHED, kinds, pace, layout, script, readings)
+        assert (fair_story, oracle.eventual_faults(fair_run)) == (story, fair_faults)

@@ -115,7 +115,7 @@ def adopted(table, s, filters, t, onward):
     """l.49–53 and 61–65: newer filters from b2 are flooded, and shown to a subscriber at home."""
     sends = [("b3", onward), ("b4", onward)]
     if is_home(table, s):
-        sends.append((s, m.Filters(tuple(sorted(filters)))))
+        sends.append((s, m.Filters(tuple(sorted(filters)), t=t)))
     return changed(table, s, filters=filters, version=t), sends
 
 
@@ -164,20 +164,27 @@ def test_2_an_event_is_matched_once_and_then_sent_or_queued_for_each_target(tabl
 
 
 @law
-@given(TABLES, st.sampled_from(ATTACHED), F, T)
-def test_3_a_subscribers_message_makes_its_broker_the_home(table, s, f, t):
-    """l.33–41. A change of filters is flooded with the version that it applies to."""
+@given(TABLES, st.sampled_from(ATTACHED), F, FILTERS, T)
+def test_3_a_subscribers_message_makes_its_broker_the_home(table, s, f, listed, t):
+    """l.33–41. A change of filters is flooded with the version that it applies to.
+
+    If the broker lacked one of the other filters that the message lists, it floods all filters.
+    """
+    others = tuple(g for g in listed if g != f)
     i, row = broker(table), table[s]
     home, sends = turned(table, s, {s: t})
     reaction = versions.on_mig(i, s, m.Mig(s, "b3", t), RULES)
-    assert_reaction(reaction, broker(home), [(s, m.Filters(row.filters)), *sends])
+    assert_reaction(reaction, broker(home), [(s, m.Filters(row.filters, t=row.version)), *sends])
     for kind, since, filters in [
-        (m.Sub, m.SubSince, {*row.filters, f}),
-        (m.Uns, m.UnsSince, {*row.filters} - {f}),
+        (m.Sub, m.SubSince, {*row.filters, *others, f}),
+        (m.Uns, m.UnsSince, {*row.filters, *others} - {f}),
     ]:
         after = changed(home, s, filters=filters, version=t)
-        flood = [(b, since(f, s, t, row.version)) for b in GREETED]
-        reaction = versions.on_change_of_subscriber(i, s, kind(f, s, t), RULES)
+        news = since(f, s, t, row.version)
+        if not {*others} <= {*row.filters}:
+            news = m.BsubClaim(s, tuple(sorted(filters)), t, row.version == 0)
+        flood = [(b, news) for b in GREETED]
+        reaction = versions.on_change_of_subscriber(i, s, kind(f, s, t, others=others), RULES)
         assert_reaction(reaction, broker(after), sends + flood)
 
 

@@ -81,6 +81,19 @@ def test_states_with_one_view_must_have_the_same_successors(case, graphs):
         tlc.merged([(case, view, facts, successors), (case, view, facts, [])])
 
 
+@pytest.mark.parametrize(
+    ("case", "ghost", "name"),
+    [
+        (Case("lost-unsubscription", PUBLISHED, "real"), "barred", "no-phantom"),
+        (Case("stranger-then-merge", MODULAR, "real"), "unrouted", "delivered"),
+    ],
+    ids=str,
+)
+def test_the_compared_graphs_have_violations_that_depend_on_a_rest(case, ghost, name, graphs):
+    violating = [view for view, facts in graphs[case].facts.items() if ("violates", name) in facts]
+    assert any(fact[0] == ghost for view in violating for fact in view)
+
+
 def test_the_script_compares_both_worlds(capsys):
     assert compare.main(["--reading", "hop-test=listed", "broker-migration-far"]) == 0
     assert capsys.readouterr().out.count("roamcheck has the same") == 2

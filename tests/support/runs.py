@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from roamcheck.model.interface import Disabled, Model, State, Step, StepKind, fire
 from roamcheck.model.papers.scenario import from_data
 from roamcheck.spec.messages import Pub
+from roamcheck.spec.rest import REST_FIELDS
+from roamcheck.spec.state import Subscriber
 from support.footprints import enabled
 from support.ideal_world import ideal_config
 
@@ -170,3 +173,9 @@ FAR = {"s1": {"at": "b3", "filters": ["f1"]}, "s2": {"at": "b1", "filters": ["f2
 
 def merging(*more: str, **options: Any) -> Run:
     return Run(TWO, FAR, ("m: merge b6 b2", *more), leaders=("b1", "b3"), **options)
+
+
+def without_rests(value):
+    """Return the value of a slot without the checker's record of rests."""
+    blank = dict.fromkeys(REST_FIELDS, ())
+    return replace(value, **blank) if isinstance(value, Subscriber) else value

@@ -13,6 +13,7 @@ from roamcheck.checker.papers.variants.supervision import storable
 from roamcheck.model.papers.own_properties import arguments_of, touching
 from roamcheck.spec.messages import PubFor
 from roamcheck.spec.state import Broker, Subscriber
+from support.runs import without_rests
 
 FLAG = [False]
 is_open = False
@@ -63,7 +64,9 @@ def test_only_repeated_calls_are_skipped(monkeypatch):
         return True
 
     def record(self, own, batch):
-        calls.extend(arguments_of(self.checks.layout, c, self.value, self.net) for c in batch)
+        for chosen in batch:
+            arguments = arguments_of(self.checks.layout, chosen, self.value, self.net)
+            calls.append(arguments and tuple(map(without_rests, arguments)))
 
     monkeypatch.setattr(Monitor, "check_calls", record)
     calls = some = []

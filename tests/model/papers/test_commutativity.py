@@ -12,6 +12,7 @@ import pytest
 
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
+from roamcheck.model.papers.build import build
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import check_walk, walk
 from support.ideal_world import ideal_config
@@ -198,7 +199,7 @@ RESUBSCRIBES = {"moves": ("a: unsubscribe s1 f1", "b: subscribe s1 f1 after a", 
 def test_steps_wrongly_declared_to_commute_are_detected(
     options: dict[str, Any], mutant: Callable[[Model], Commute], message: str
 ) -> None:
-    model = Run(**options).model
+    model = build(Run(**options).layout, ())  # a move that records a rest commutes with nothing
     states = walk(model, seed=1, states=200)
     assert check_commute(model, independent(model), states) > 0
     with pytest.raises(Dependent, match=message):

@@ -19,7 +19,7 @@ from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import enabled, walk
 from support.ideal_world import ideal_config
-from support.runs import E1, E2, S1_AT_B3, Run, merging
+from support.runs import E1, E2, S1_AT_B3, Run, merging, without_rests
 from support.tables import sample
 
 # ---- the start -----------------------------------------------------------------------------------
@@ -48,7 +48,8 @@ def test_flooding_initial_subscriptions_reaches_the_precomputed_converged_state(
                 "protocol": protocol,
                 "assume": {"client-links": links},
             }
-            assert Run(**options, start="none").settle().state == Run(**options).state
+            flooded, settled = Run(**options, start="none").settle(), Run(**options)
+            assert [*map(without_rests, flooded.state)] == [*map(without_rests, settled.state)]
 
 
 def test_initial_subscription_spreads_only_within_its_connected_component():

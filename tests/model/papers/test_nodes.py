@@ -19,6 +19,7 @@ from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, family
 from support.footprints import enabled, walk
 from support.ideal_world import ideal_config
+from support.runs import without_rests
 
 
 def test_a_broker_runs_outside_the_checker() -> None:
@@ -82,8 +83,9 @@ def check_locality(layout: ScenarioLayout, model: Model) -> None:
     """Assert along random walks that steps change only the nodes whose handlers run."""
     for state in walk(model, seed=5, states=12):
         for step, after in enabled(model, state):
+            old, new = ([*map(without_rests, each)] for each in (state, after))
             changed = {
-                who for who in layout.nodes if state[layout.slot[who]] != after[layout.slot[who]]
+                who for who in layout.nodes if old[layout.slot[who]] != new[layout.slot[who]]
             }
             with recording_calls(layout) as who:
                 fire(model, step, state)

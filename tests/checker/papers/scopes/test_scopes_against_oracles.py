@@ -44,11 +44,11 @@ def all_states(search):
     ("keywords", "states", "rest_states"),
     sample(
         [
-            ({"brokers": 1}, 485, 57),
-            ({"brokers": 2}, 27_374, 427),
-            ({"brokers": 2, "pending": 2}, 48_299, 428),
-            ({"brokers": 3}, 1_378_477, 3_305),
-            ({"brokers": 3, "concurrent_moves": 1}, 64_802, 2_483),
+            ({"brokers": 1}, 768, 108),
+            ({"brokers": 2}, 65_075, 1_136),
+            ({"brokers": 2, "pending": 2}, 109_201, 1_140),
+            ({"brokers": 3}, 4_435_891, 10_961),
+            ({"brokers": 3, "concurrent_moves": 1}, 110_131, 4_033),
         ],
         rows=1,
     ),
@@ -162,6 +162,7 @@ def without_leaders(value):
 # ---- runs with real numbers, and a normal form that shares no code with the product's ------------
 
 RECORDS = ("owed", "received", "published", "has", "unwanted")
+RECORDS += ("owed_since_rest", "barred_since_rest")
 
 
 def mapped(value, change, field=""):
@@ -189,7 +190,7 @@ def is_event(leaf):
 def events_in_play(slots):
     s = slots["s1"]
     held = {leaf for field, leaf in leaves(slots) if is_event(leaf) and field not in RECORDS}
-    return held | set(s.owed) - set(s.received)
+    return held | {*s.owed, *s.owed_since_rest} - set(s.received)
 
 
 def by_hand(slots):
@@ -200,7 +201,7 @@ def by_hand(slots):
         own = slots[client]
         kept = {f: tuple(e for e in getattr(own, f, ()) if e in in_play) for f in RECORDS}
         slots[client] = replace(own, **{f: kept[f] for f in RECORDS if hasattr(own, f)})
-    fields = ("t", "base", "sent", "came")
+    fields = ("t", "base", "sent", "came", "last_filter_change")
     numbers = sorted({0, 1, *(n for f, n in leaves(slots) if f in fields and type(n) is int)})
 
     def change(field, leaf):
@@ -295,6 +296,8 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
         events = iter(range(1, 1_000, 7))
         moves_left = concurrent_moves
         for _ in range(400):
+            if not network.enabled:
+                network.record_rest()  # as the next move would
             slots = {
                 n: network.overlay if n == ENVIRONMENT_SLOT else network.value(n) for n in names
             }

@@ -143,5 +143,5 @@ def test_a_hunt_catches_a_cheat_and_its_finding_stands_alone(cheat, name, tmp_pa
     [finding] = result.findings
     assert (finding.name, finding.base) == (name, "holds")
     assert check(load(finding.scenario, protocol=protocol))[name].failed
-    finding.trace.save(tmp_path / "trace.json")
-    assert replay(tmp_path / "trace.json", protocol=protocol).property == name
+    finding.trace.save(tmp_path / "trace.jsonl")
+    assert replay(tmp_path / "trace.jsonl", protocol=protocol).property == name

@@ -35,6 +35,9 @@ HARMLESS = {
         " mftr-4-l80-as-host mftr-4-l84-as-joiner mftr-4-l87-never mftr-4-l88-to-sender"
         " mftr-4-l95-never mftr-4-l95-turned mftr-4-l96-no-claim clients-on-filters-not-repeated"
     ),
+    "it erases a filter at a merge, and the proof assumes that all brokers have the filters": (
+        "mftr-3-l39-no-other-filters clients-on-filters-no-filters-version"
+    ),
     "it breaks only no-phantom": "mftr-2-l28-any-filter",
     "mft-pubsub-r does not read the previous broker in MIG": "clients-attach-names-new",
 }

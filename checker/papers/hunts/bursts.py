@@ -131,6 +131,7 @@ class BurstDriver(ScenarioDriver):
         self.publisher = PUBLISHERS[0]
         self.meeting_place = self.pick(self.brokers)  # where a CROWD burst's subscribers join
         self.deaf: str | None = None  # the node that reads nothing from brokers
+        self.examined.clear()  # aim no publication: a burst must count its events, and needs all
 
     def run_bursts(self, first: Burst, is_calm: bool) -> None:
         """Make the burst `first` and up to three more, and then finish the run.

@@ -164,9 +164,11 @@ THEOREMS = {
         (CONVERGES, FLUSHES),
     ),
     "delivered": Theorem(
-        "no owed event is ever lost: it is in flight, queued or received. At quiescence it has"
-        " arrived, unless it is queued outside the subscriber's component",
+        "an event that its first broker has matched is never lost. At quiescence it has arrived,"
+        " unless it is queued outside the subscriber's component. That this broker has the filters"
+        " to match each owed event is not proved, only checked",
         (KEEPS, CONVERGES, FLUSHES, ARRIVES),
+        caveat="not filters",
     ),
     "eventual-quiescence": Theorem(
         "if moves stop and leave a finite forest, as the overlay does, then reversals and events"
@@ -176,8 +178,9 @@ THEOREMS = {
         caveat="not filters",
     ),
     "eventual-delivery": Theorem(
-        "if moves stop and leave a finite forest, an owed event arrives, unless it ends in a queue"
-        " outside the subscriber's component. That the exchange of filters ends is only checked",
+        "if moves stop and leave a finite forest, a matched event arrives, unless it ends in a"
+        " queue outside the subscriber's component. That each owed event is matched, and that the"
+        " exchange of filters ends, is only checked",
         (termination, KEEPS, CONVERGES, FLUSHES, ARRIVES),
         caveat="not filters",
     ),

@@ -120,7 +120,7 @@ def run(line):
 
 
 def test_a_schedule_that_the_base_survives_is_not_inherited():
-    result = search(**LOST, seed=139, examples=1)
+    result = search(**LOST, seed=184, examples=1)
     [finding] = result.findings
     assert (finding.base, finding.blame) == ("survives", "own")
     assert finding.cause.functions == ("on_return",)

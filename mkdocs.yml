@@ -117,6 +117,7 @@ nav:
   - Appendix:
       - Verdicts: docs/appendix/verdicts.md
       - Readings: docs/appendix/readings.md
+      - Prose and pseudocode: docs/appendix/prose.md
       - Tables of the findings: docs/appendix/findings.md
       - Benchmarks: docs/appendix/benchmarks.md
       - Old releases: docs/appendix/old-releases.md

@@ -7,7 +7,7 @@ from formal.case import PROPERTIES, PUBLISHED, REPAIR, Case
 from formal.selection import ERASED_FILTERS
 from formal.tlc import Verdict
 from formal.translator import READINGS, UnspecifiedError
-from support.findings import FINDINGS, LITERAL_ONLY, settings_in
+from support.findings import ALWAYS, FINDINGS, settings_in
 
 pytestmark = pytest.mark.usefixtures("tlc_jar")
 
@@ -66,7 +66,14 @@ def test_tlc_finds_the_failure(row):
     assert tlc.check([published(row)], [name]) == failure(name)
 
 
-@each_of(row for row in ROWS if row.status == LITERAL_ONLY)
+@each_of(row for row in ROWS if row.status == ALWAYS or row.scenario == "merge-erases-filter")
+def test_tlc_finds_the_failure_under_its_fair_readings_too(row):
+    name = row.settings["property"]
+    fair = {reading: values[1] for reading, values in READINGS.items()}
+    assert tlc.check([published(row, fair)], [name]) == failure(name)
+
+
+@each_of(row for row in ROWS if row.is_fixed_by_a_fair_reading)
 def test_tlc_passes_the_fair_reading_that_fixes_the_row(row):
     fix = settings_in(row.fix)
     assert fix.keys() <= READINGS.keys()

@@ -1,5 +1,6 @@
 """Where the published protocols are right, and where Hypothesis finds that they are not."""
 
+from pathlib import Path
 from random import Random
 
 import pytest
@@ -82,10 +83,12 @@ FAIR = (
     ("reroot", "joiner-only"),
     ("return-to", "original"),
 )
-# Each failure's status, and the faults of the same steps under all the fair readings.
+KINDEST = Path(__file__).parents[2] / "examples" / "variants" / "favourable.py"
+AS_PRINTED = "pseudocode as printed; try examples/variants/favourable.py"
+# Each failure's status, and the faults of the same steps under all the named fair readings.
 STATUS = {
-    "a client moves and returns": ("fails under the fair readings too", {"wrong route"}),
-    "a client moves, then a broker": ("fails under the fair readings too", {"wrong route"}),
+    "a client moves and returns": (AS_PRINTED, {"wrong route"}),
+    "a client moves, then a broker": (AS_PRINTED, {"wrong route"}),
     "a broker moves under an event": (
         "our default return-to=table drops the event; the paper's rule leaves it stored",
         {"stranded event"},
@@ -123,3 +126,6 @@ def test_hypothesis_finds_and_shrinks_a_failure(name):
     for readings in (FAIR, named):
         fair_run, fair_story = play(PUBLISHED, kinds, pace, layout, script, readings)
         assert (fair_story, oracle.eventual_faults(fair_run)) == (story, fair_faults)
+    if status == AS_PRINTED and KINDEST.exists():  # a copy of this folder lacks the examples
+        kind_run, kind_story = play(str(KINDEST), kinds, pace, layout, script)
+        assert (kind_story, oracle.eventual_faults(kind_run)) == (story, set())

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from itertools import product
 from pathlib import Path
 
@@ -14,7 +15,7 @@ import pytest
 
 from roamcheck.spec.readings import READINGS, REPAIRED, Kind
 from support.commands import roamcheck
-from support.findings import ALWAYS, FINDINGS, LITERAL_ONLY, UNCLAIMED, Finding, settings_in
+from support.findings import ALWAYS, AS_PRINTED, FINDINGS, KINDEST, UNCLAIMED, Finding, settings_in
 
 ROOT = Path(__file__).parents[2]
 COUNTEREXAMPLES = re.findall(
@@ -51,6 +52,7 @@ FAIR_MIXTURES = mixtures(Kind.LITERAL, Kind.FAIR)
 SINGLE_FIXES = [
     {name: value} for name, reading in APPLICABLE.items() for value in values_of(reading, Kind.FIX)
 ]
+INSTANT_CLIENTS = {"assumptions": {"client-links": "instant"}}
 # Each changes one of our modelling choices. The fair mixtures already replace `return-to=table`.
 OTHER_CHOICES = [
     *(
@@ -59,7 +61,7 @@ OTHER_CHOICES = [
         for value in values_of(reading, Kind.CHOICE)
         if value != reading.printed
     ),
-    {"assumptions": {"client-links": "instant"}},
+    INSTANT_CLIENTS,
 ]
 
 
@@ -74,11 +76,17 @@ def with_status(*statuses):
     return pytest.mark.parametrize("finding", rows, ids=str)
 
 
-every_finding = with_status(ALWAYS, LITERAL_ONLY, UNCLAIMED)
+def needs_a_rest(finding):
+    """Return whether the kindest reading misses only events whose broker lacked the filter."""
+    is_missed = finding.settings["property"] == "delivered"
+    return is_missed and not finding.fates(KINDEST, owed=lambda subscriber: subscriber.owed)
+
+
+every_finding = with_status(ALWAYS, AS_PRINTED, UNCLAIMED)
 
 
 def test_the_tables_have_the_three_statuses_and_the_mixtures_have_both_hop_tests():
-    assert {finding.status for finding in FINDINGS} == {ALWAYS, LITERAL_ONLY, UNCLAIMED}
+    assert {finding.status for finding in FINDINGS} == {ALWAYS, AS_PRINTED, UNCLAIMED}
     assert {mixture["hop-test"] for mixture in FAIR_MIXTURES} == {"message", "listed"}
 
 
@@ -89,28 +97,38 @@ def test_the_command_fails_as_written_and_passes_with_its_fix(finding, tmp_path)
     assert roamcheck(*words, *finding.fix.split(), cwd=tmp_path).returncode == 0
 
 
+@every_finding
+def test_the_kindest_reading_passes_exactly_the_bugs_of_the_pseudocode_as_printed(finding):
+    assert finding.fails(KINDEST) == (finding.status != AS_PRINTED)
+
+
+def test_the_kindest_reading_leaves_stored_the_event_that_circulated():
+    command = "roamcheck check loop-after-hand-over --property delivered --world ideal"
+    assert Finding("", "", command, "").fates(KINDEST) == {"Event stored"}
+
+
+@every_finding
+def test_named_fair_readings_remove_the_failure_only_if_the_fix_is_one(finding):
+    if finding.is_fixed_by_a_fair_reading:
+        assert finding.status == AS_PRINTED
+        assert [mixture for mixture in mixtures(Kind.LITERAL) if not finding.fails(mixture)] == []
+        assert [each for each in agreeing(settings_in(finding.fix)) if finding.fails(each)] == []
+    else:
+        assert [mixture for mixture in FAIR_MIXTURES if not finding.fails(mixture)] == []
+
+
 @with_status(ALWAYS, UNCLAIMED)
-def test_no_mixture_of_fair_readings_removes_the_failure(finding):
-    assert [mixture for mixture in FAIR_MIXTURES if not finding.fails(mixture)] == []
-
-
-@with_status(LITERAL_ONLY)
-def test_the_literal_text_fails_and_every_mixture_with_the_named_fair_reading_passes(finding):
-    ((name, value),) = settings_in(finding.fix).items()
-    assert APPLICABLE[name].kind(value) == Kind.FAIR
-    assert [mixture for mixture in mixtures(Kind.LITERAL) if not finding.fails(mixture)] == []
-    assert [mixture for mixture in agreeing({name: value}) if finding.fails(mixture)] == []
-
-
-@with_status(ALWAYS, UNCLAIMED)
-def test_exactly_the_duplicates_and_silent_losses_are_outside_the_claims(finding):
+def test_exactly_duplicates_silent_losses_and_unknown_subscribers_are_outside_the_claims(finding):
     is_silent = finding.system({}).config.layout().assume.radio == "silent"
-    assert (finding.status == UNCLAIMED) == (is_silent or finding.effect == "Duplicate")
+    is_excused = is_silent or finding.effect == "Duplicate" or needs_a_rest(finding)
+    assert (finding.status == UNCLAIMED) == is_excused
 
 
 @every_finding
 def test_no_modelling_choice_of_ours_causes_the_failure(finding):
-    assert [choices for choices in OTHER_CHOICES if not finding.fails(choices)] == []
+    # The exception is a race with a subscriber's SUB, as docs/findings/protocols.md says.
+    exceptions = [INSTANT_CLIENTS] if finding.scenario == "merge-erases-filter" else []
+    assert [choices for choices in OTHER_CHOICES if not finding.fails(choices)] == exceptions
     # What fails in the ideal world also fails in the real one (tests/agreement/test_table.py).
     # Only a row that needs a late detection may leave out the most favourable network.
     assert finding.fails({"world": "ideal"}) == ("world" in finding.settings)
@@ -120,9 +138,15 @@ def test_no_modelling_choice_of_ours_causes_the_failure(finding):
 def test_the_effect_is_what_happens_to_the_event(finding):
     assert PROPERTY_OF_EFFECT[finding.effect] == finding.settings["property"]
     if finding.settings["property"] == "delivered":
-        failing = agreeing(finding.settings) if finding.status == ALWAYS else mixtures(Kind.LITERAL)
+        is_literal = finding.is_fixed_by_a_fair_reading
+        failing = mixtures(Kind.LITERAL) if is_literal else agreeing(finding.settings)
         for changes in ({}, *failing):
-            assert finding.fates(changes) == {finding.effect}, changes
+            fates = finding.fates(changes)
+            # A bug of the pseudocode may strike in other runs of a scenario outside the claims.
+            others = fates if finding.status == UNCLAIMED else set()
+            assert fates == {finding.effect, *others}, changes
+        if finding.status != AS_PRINTED:
+            assert finding.fates(KINDEST) == {finding.effect}
 
 
 @every_finding
@@ -147,15 +171,28 @@ def test_one_mixture_removes_the_loop_that_needs_no_move_of_a_client():
     assert passing == [{"hop-test": "message", "children": "neither-old-nor-new"}]
 
 
-def test_demo_shows_a_scenario_that_fails_under_every_fair_reading():
+@pytest.mark.slow
+def test_the_kindest_reading_passes_the_overlapping_hand_overs_of_the_rivals_table(tmp_path):
+    shutil.copy(KINDEST["protocol"], tmp_path)
+    (tmp_path / "kind.py").write_text(
+        "import favourable\nfrom roamcheck import pubsub\n"
+        "model = pubsub.bundled(favourable.protocol)\n",
+        encoding="utf-8",
+    )
+    sizes = ("topics=a", "kinds=announced-move", "moves=2", "overlap=2", "events=1")
+    options = [f"--set={size}" for size in sizes]
+    assert roamcheck("check", "kind.py", *options, "--workers=1", cwd=tmp_path).returncode == 0
+
+
+def test_the_demo_is_a_bug_of_the_pseudocode_as_printed():
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
     (demo,) = re.findall(r"^demo:.*\n.*roamcheck check ([\w-]+)", makefile, re.MULTILINE)
-    assert {finding.status for finding in FINDINGS if finding.scenario == demo} == {ALWAYS}
+    assert {finding.status for finding in FINDINGS if finding.scenario == demo} == {AS_PRINTED}
     assert (ROOT / "docs" / "pictures" / f"{demo}.svg").exists()
 
 
 def test_the_appendix_lists_counterexamples():
-    assert len(COUNTEREXAMPLES) == 18
+    assert len(COUNTEREXAMPLES) == 20
 
 
 def executed_lines(replay_output: str) -> set[str]:

@@ -7,12 +7,15 @@ from pathlib import Path
 from roamcheck import check, load
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.model.papers.build import build
+from roamcheck.spec.readings import READINGS, Kind
+from roamcheck.spec.state import owed_events
 
 ROOT = Path(__file__).parents[2]
 # A row's status is the heading of its table.
-ALWAYS = "Under every fair reading that we tried"
-LITERAL_ONLY = "Only under the literal pseudocode"
+ALWAYS = "Under every fair reading, the kindest included"
+AS_PRINTED = "In the pseudocode as printed"
 UNCLAIMED = "Outside the papers' claims"
+KINDEST = {"protocol": str(ROOT / "examples" / "variants" / "favourable.py")}
 
 
 def settings_in(options):
@@ -35,6 +38,11 @@ class Finding:
     def settings(self):
         return settings_in(self.command)
 
+    @property
+    def is_fixed_by_a_fair_reading(self):
+        fix = settings_in(self.fix)
+        return any(each.kind(fix[each.name]) == Kind.FAIR for each in READINGS if each.name in fix)
+
     def __str__(self):
         return f"{self.scenario} {self.settings['property']}"
 
@@ -52,19 +60,21 @@ class Finding:
         assert status in ("holds", "violated")
         return status == "violated"
 
-    def fates(self, changes):
-        """Return what became of the undelivered events, over all quiescent states."""
+    def fates(self, changes, owed=owed_events):
+        """Return what became of the undelivered events, over all quiescent final states."""
         layout = self.system(changes).config.layout()
-        search = MemoizedSearch(build(layout, ()), None, None, False)
+        # Without `delivered`, the model would not record which events a rest makes owed.
+        model = build(layout, ["delivered"])
+        search = MemoizedSearch(model, None, None, False)
         search.explore(None)
         fates = set()
         for row, is_quiescent in zip(search.states, search.quiescent, strict=True):
-            if not is_quiescent:
+            if not is_quiescent or not model.spent((search.values[row[layout.budget]],)):
                 continue
             brokers = [search.values[row[slot]] for slot in layout.broker.values()]
             for subscriber in (search.values[row[slot]] for slot in layout.subscriber.values()):
                 stored = {event for broker in brokers for event in broker.queue(subscriber.me)}
-                for event in {*subscriber.owed} - {*subscriber.received}:
+                for event in {*owed(subscriber)} - {*subscriber.received}:
                     fates.add("Event stored" if event in stored else "Event dropped")
         return fates
 

@@ -35,6 +35,17 @@ def plural(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
+def format_ranges(numbers: tuple[int, ...]) -> str:
+    """Format sorted numbers as ranges, such as "13–16, 18"."""
+    runs: list[list[int]] = []
+    for number in numbers:
+        if runs and number == runs[-1][-1] + 1:
+            runs[-1].append(number)
+        else:
+            runs.append([number])
+    return ", ".join(str(run[0]) if len(run) == 1 else f"{run[0]}–{run[-1]}" for run in runs)
+
+
 def truncate(text: str, limit: int) -> str:
     """Shorten text to at most `limit` characters, ending in an ellipsis."""
     return text if len(text) <= limit else f"{text[: limit - 1]}…"

@@ -62,11 +62,18 @@ class Citation(NamedTuple):
     remark: str = ""  # the outcome of a test, and the values of the operands
 
 
+class BundledCitation(Citation):
+    """A statement of a bundled algorithm. Its source uses a paper's symbols, so it needs `-v`."""
+
+    algorithm: str  # such as "TR19 Algorithm 7"
+    numbers: range  # the lines of the algorithm that the statement implements
+
+
 class Clue(NamedTuple):
     """A fact about one step of a counterexample, which helps to find the mistake.
 
     Attributes:
-        kind: "route", "fate", "write", "send" or "experiment".
+        kind: "route", "fate", "write" or "send".
         step: The step's number in the trace. Step 0 is the start of the nodes.
         lines: The statements concerned, in the order in which they have run.
     """

@@ -1,9 +1,8 @@
-"""Run a counterexample again with one change, to see whether the violation disappears.
+"""Run a counterexample again, but let one lost message arrive, to see whether its loss matters.
 
-The change either forces a condition's outcome or delivers a lost message. It leads to states that
-the real model cannot reach, which must not enter a search's caches. So these runs use a second
-build of the model, with all checks for side effects on. Their budget counts steps and lines, not
-time, so every machine gets the same results.
+That change leads to states that the real model cannot reach, which must not enter a search's
+caches. So these runs use a second build of the model, with all checks for side effects on. Their
+budget counts steps and lines, not time, so every machine gets the same results.
 
 A model numbers the outcomes of an action, as in "lose the second message". One more message shifts
 those numbers, and the run might then pass only because it has lost another message. So a changed
@@ -15,14 +14,14 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from functools import cache
-from types import FrameType, FunctionType
+from functools import cache, cached_property
+from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.traces.execution import execute_step
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
-from roamcheck.checker.counterexamples.traces.trace import Builder, TraceStep
+from roamcheck.checker.counterexamples.traces.trace import TraceStep, live_node
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.steps import action_of
@@ -31,12 +30,14 @@ from roamcheck.nodes.errors import Interruption
 from roamcheck.nodes.values.identity import ExactTuple, is_same
 
 from .investigation import Investigation
-from .values import size_of
+from .reads import Read
+from .values import differ, size_of, value_at
 
 # The total cost that all runs may have. Trying a disabled step costs 1.
 BUDGET = 100_000
 STEP_COST = 25
 PARTS_PER_COST = 4  # a step costs 1 extra per this many values in the largest node
+MAX_DELIVERIES = 6  # only the last few lost messages are tried
 MAX_SETTLING = 200  # a run must end or loop within this many steps after the trace's end
 MAX_LINES = 20_000  # of the code under test, in one step
 
@@ -59,19 +60,22 @@ class Run(NamedTuple):
 
 
 class Replica:
-    """A second build of a trace's model, on which the trace's schedule runs with changes."""
+    """A second build of a trace's model, on which the trace's schedule runs with changes.
+
+    `reads` are the data that the violated property has read.
+    """
 
     def __init__(
-        self, case: Investigation, builder: Builder, model: Model, layout: NodeLayout
+        self, case: Investigation, reads: Sequence[Read], model: Model, layout: NodeLayout
     ) -> None:
         self.case = case
-        self.builder = builder
+        self.reads = reads
         self.model = model
         self.layout = layout
         self.space = ReferenceSpace(model)
         self.budget = BUDGET
         self.lines = 0
-        self.namespaces: dict[int, dict[str, Any]] = {}  # the globals of the code that has run
+        self.deliveries = 0
         trace = case.trace
         size = max(size_of(case.node(name, trace.length)) for name in case.names)
         self.step_cost = STEP_COST + size // PARTS_PER_COST
@@ -121,10 +125,8 @@ class Replica:
             sys.settrace(previous)
 
     def count_lines(self, frame: FrameType, event: str, argument: Any) -> Any:
-        if event == "call":
-            if self.case.source_of(frame) is None:
-                return None
-            self.namespaces[id(frame.f_globals)] = frame.f_globals
+        if event == "call" and self.case.source_of(frame) is None:
+            return None
         self.lines += 1
         if self.lines > MAX_LINES:
             raise EndlessStep
@@ -150,20 +152,15 @@ class Replica:
         self.budget -= 1
         return execute_step(self.case.presenter, self.model, 0, index, state)
 
-    def repeat(self, position: int, states: list[State], is_changed: bool = False) -> bool:
-        """Take the step that stands for the trace's step at `position`, if any is enabled.
-
-        `is_changed` says that the step's own code has been changed.
-        """
+    def repeat(self, position: int, states: list[State]) -> bool:
+        """Take the step that stands for the trace's step at `position`, if any is enabled."""
         index = self.schedule[position]
         step = self.model.steps[index]
-        indices = self.actions[action_of(step)]
         state = states[-1]
         slots = [slot for slot in (*step.footprint.reads, step.footprint.takes) if slot is not None]
-        is_as_recorded = all(state[slot] == self.states[position][slot] for slot in slots)
-        if is_as_recorded and (len(indices) == 1 or not is_changed):
+        if all(state[slot] == self.states[position][slot] for slot in slots):
             return self.take(index, states)
-        executed = (self.execute(each, state) for each in indices)
+        executed = (self.execute(each, state) for each in self.actions[action_of(step)])
         enabled = [each for each in executed if not isinstance(each, Disabled)]
         if any(each.error for each in enabled):
             raise Inconclusive
@@ -239,25 +236,19 @@ class Replica:
     def take_each(self, indices: Sequence[int], states: list[State]) -> int:
         return sum(self.take(index, states, must_change=True) for index in indices)
 
-    def unchanged(self) -> Run | None:
-        """Return the run without any change; None if the trace ends in an exception."""
+    @cached_property
+    def control(self) -> Run | None:
+        """The run without a change; None if the trace ends in an exception.
+
+        Raises Inconclusive unless the run fails, as the trace does.
+        """
         if self.case.trace.steps[-1].error:
             return None
         with self.limited():
-            return self.finish([*self.states], len(self.schedule))
-
-    def with_step_changed(self, number: int, change: Callable[[], Any]) -> Run:
-        """Return the run whose step `number` happens within the context `change()`."""
-        position = self.positions[number]
-        states = self.states[:position]
-        with self.limited():
-            self.budget -= 4 * self.step_cost  # for compiling, and for the calls that are repeated
-            self.recorded(position - 1)  # to cache it while the code is unchanged
-            with self.builder.without_memos(), change():
-                is_enabled = self.repeat(position - 1, states, is_changed=True)
-            if not is_enabled or states[-1:] == self.states[position : position + 1]:
-                raise Inconclusive
-            return self.finish(states, position)
+            run = self.finish([*self.states], len(self.schedule))
+        if self.passes(run):
+            raise Inconclusive
+        return run
 
     def with_delivery(self, message: TrackedMessage) -> Run:
         """Return the run in which a lost message arrives, in the step that has lost it."""
@@ -281,19 +272,33 @@ class Replica:
                 after[slot] = self.model.layout.slots[slot].append(after[slot], (*items,))
             return self.finish([*states, ExactTuple(after)], position)
 
-    def functions(self) -> list[FunctionType]:
-        """Return the functions that the nodes can reach, including any copies of the user's."""
-        reachable = [guards.shared.scan.visited for guards in self.builder.all_guards()]
-        tables: list[dict[Any, Any]] = [*reachable, *self.namespaces.values()]
-        values = (value for table in tables for value in table.values())
-        return [*dict.fromkeys(value for value in values if type(value) is FunctionType)]
-
     # ---- judging ---------------------------------------------------------------------------------
 
-    def satisfies(self, run: Run, prop: Property) -> bool:
-        """Return whether a run is known to satisfy a property. Raises Inconclusive."""
+    def has_bearing(self, message: TrackedMessage) -> bool | None:
+        """Return whether delivering a lost message removes the violation or changes `reads`.
+
+        None means unknown.
+        """
+        self.deliveries += 1
+        if self.deliveries > MAX_DELIVERIES:
+            return False
+        with suppress(Inconclusive):
+            control = self.control
+            run = self.with_delivery(message)
+            if self.passes(run) or differ(self.read_in(run), self.read_in(control)):
+                return True
+            return None if run.loop is None else False
+        return None
+
+    def read_in(self, run: Run | None) -> list[object]:
+        nodes = self.case.presenter.nodes(self.model, run.states[-1]) if run else {}
+        return [value_at(live_node(nodes[name]), path) for name, path in self.reads if nodes]
+
+    def passes(self, run: Run) -> bool:
+        """Return whether a run is known to satisfy the violated property. Raises Inconclusive."""
+        name = self.case.trace.property
         with self.limited():
-            return self.judge(run, prop)
+            return all(self.judge(run, p) for p in self.model.properties if p.name == name)
 
     def judge(self, run: Run, prop: Property) -> bool:
         def fails(state: State) -> bool:
@@ -312,8 +317,7 @@ class Replica:
         match prop.kind:
             case PropertyKind.QUIESCENT:
                 # A run that is never quiescent would pass vacuously, so it must have ended.
-                is_judged = run.has_ended or prop.name != self.case.trace.property
-                return is_judged and not any(
+                return run.has_ended and not any(
                     fails(state) and self.space.is_quiescent(state) for state in reversed(states)
                 )
             case PropertyKind.EVENTUALLY_ALWAYS:
@@ -330,26 +334,27 @@ class Replica:
         return False  # the other kinds are about optional steps, which these runs do not take
 
 
-def with_replica(case: Investigation, use: Callable[[Replica], object]) -> bool:
+def with_replica(
+    case: Investigation, reads: Sequence[Read], use: Callable[[Replica], object]
+) -> bool:
     """Call `use` with a `Replica`, if the trace replays. Return whether the results are valid.
 
-    They are invalid if the changed code has written to a global. That write is undone.
+    They are invalid if a changed run has written to a global. That write is undone.
     """
     if not case.can_rerun or not case.trace.steps:
         return False
-    builder = case.trace.system.second_builder()
+    builder = case.trace.system.builder()
     is_valid = False
 
     def run(model: Model, layout: NodeLayout) -> None:
         nonlocal is_valid
         try:
-            use(Replica(case, builder, model, layout))
+            use(Replica(case, reads, model, layout))
             is_valid = True
         finally:
             for guards in builder.all_guards():
                 is_valid &= not guards.undo_changes()
-        # Leave by an exception, to skip the builder's final checks. They would repeat the changed
-        # handler calls without the change, and get other results.
+        # Leave by an exception, to skip the builder's final checks, which only a verdict needs.
         raise Inconclusive
 
     with suppress(Exception):

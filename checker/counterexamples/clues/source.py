@@ -24,7 +24,7 @@ EXITS = (ast.Return, ast.Continue, ast.Break, ast.Raise)
 
 
 class SourceFile:
-    """The syntax tree of one file. It is not shared, since `forcing.py` edits it for a moment."""
+    """The syntax tree of one file."""
 
     def __init__(self, path: str) -> None:
         self.path = path

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
 from roamcheck.checker.support.facts import Coverage, Fact, as_fact
-from roamcheck.checker.support.text import escape_controls, text_width, wrap_words
-from roamcheck.checker.verdicts.ending import Clue, Command, Ending, Word
+from roamcheck.checker.support.text import escape_controls, format_ranges, text_width, wrap_words
+from roamcheck.checker.verdicts.ending import BundledCitation, Clue, Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
 from .keywords import as_keywords
@@ -59,7 +59,7 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
     def block(paint: Paint) -> list[str]:
         return [
             *verdict_lines(ending, paint),
-            *clue_lines(ending.clues, text_width(), paint),
+            *clue_lines(ending.clues, text_width(), paint, is_verbose),
             *row_lines(violated | below, paint),
             *help_lines(ending.commands[:1], paint),
         ]
@@ -132,16 +132,23 @@ def verdict_lines(ending: Ending, paint: Paint) -> Iterator[str]:
         yield f"      and {len(others)} more"
 
 
-def clue_lines(clues: Iterable[Clue], width: int, paint: Paint = unpainted) -> Iterator[str]:
+def clue_lines(
+    clues: Iterable[Clue], width: int, paint: Paint = unpainted, is_verbose: bool = False
+) -> Iterator[str]:
     """Yield the lines of the clues, which are notes on how a counterexample came about.
 
-    Each clue is printed beside its step's label, above the source lines that it cites.
+    Each clue is printed beside its step's label, above the source lines that it cites. Without
+    `is_verbose`, the lines of bundled algorithms are only named.
     """
     margin = LABEL_WIDTH + 3
     shown = set()
     for clue in clues:
-        rows = wrap_words(escape_controls(clue.text), width - margin, "")
-        for line in clue.lines:
+        named = [
+            each for each in clue.lines if isinstance(each, BundledCitation) and not is_verbose
+        ]
+        sentence = f"{clue.text} ({algorithm_lines(named)})" if named else clue.text
+        rows = wrap_words(escape_controls(sentence), width - margin, "")
+        for line in (each for each in clue.lines if each not in named):
             texts = [f"{line.place}: {line.source}"]
             if line.remark and (clue.step, line) not in shown:
                 texts.append(f"  {line.remark}")
@@ -150,6 +157,17 @@ def clue_lines(clues: Iterable[Clue], width: int, paint: Paint = unpainted) -> I
                 rows += wrap_words(escape_controls(text), width - margin, "    ")
         yield f"  {paint(clue.label.ljust(LABEL_WIDTH), 'bold')} {rows[0]}"
         yield from (" " * margin + row for row in rows[1:])
+
+
+def algorithm_lines(citations: Iterable[BundledCitation]) -> str:
+    """Return a text such as "TR19 Algorithm 7, lines 48, 52"."""
+    numbers: dict[str, set[int]] = {}
+    for each in citations:
+        numbers.setdefault(each.algorithm, set()).update(each.numbers)
+    return "; ".join(
+        f"{name}, {'lines' if len(own) > 1 else 'line'} {format_ranges(tuple(sorted(own)))}"
+        for name, own in numbers.items()
+    )
 
 
 def row_lines(rows: Rows, paint: Paint = unpainted) -> Iterator[str]:

@@ -59,9 +59,9 @@ _HEADING_PHRASES = {
     ),
 }
 # The stored name "printed" means "as in the paper's pseudocode". Our repaired protocol,
-# mft-pubsub-r, is in no paper, so for it the name is shown as "default".
-_REPAIR = re.compile(r"(protocol )?mft-pubsub-r[ +]")
-_REPAIR_PHRASES = {
+# mft-pubsub-r, and a user's variant ("BASE+NAME") are in no paper, so they show "default".
+_UNPUBLISHED = re.compile(r"(protocol )?(mft-pubsub-r |[\w-]+\+)")
+_UNPUBLISHED_PHRASES = {
     "), readings printed but ": "), with the default readings, except for ",
     "), readings printed": "), with the default readings",
     "), readings amended": "), with the amended readings",
@@ -85,7 +85,7 @@ def display_heading(line: str) -> str:
     if isinstance(line, Fact):
         text = display_heading(str(line.text))
         return line.reworded(line.label, text, display_heading(str(line)))
-    phrases = _HEADING_PHRASES | _REPAIR_PHRASES if _REPAIR.match(line) else _HEADING_PHRASES
+    phrases = _HEADING_PHRASES | (_UNPUBLISHED_PHRASES if _UNPUBLISHED.match(line) else {})
     for stored, shown in phrases.items():
         line = line.replace(stored, shown)
     return line

@@ -18,6 +18,7 @@ from string import ascii_lowercase
 from types import CodeType, FrameType
 from typing import Any
 
+from roamcheck.checker.support.text import format_ranges
 from roamcheck.checker.verdicts.failures import is_shown
 from roamcheck.model.interface import State, Step, step_input
 from roamcheck.nodes.analysis.origins import Origin, cell_or_path, origin_of
@@ -38,17 +39,6 @@ class Lines:
 
     def __str__(self) -> str:
         return f"{self.source} {self.algorithm} l.{format_ranges(self.numbers)}"
-
-
-def format_ranges(numbers: tuple[int, ...]) -> str:
-    """Format sorted numbers as ranges, such as "13–16, 18"."""
-    runs: list[list[int]] = []
-    for number in numbers:
-        if runs and number == runs[-1][-1] + 1:
-            runs[-1].append(number)
-        else:
-            runs.append([number])
-    return ", ".join(str(run[0]) if len(run) == 1 else f"{run[0]}–{run[-1]}" for run in runs)
 
 
 def describe(lines: tuple[Lines, ...]) -> str:

@@ -14,7 +14,11 @@ from roamcheck import Inject, LinkDown, Network, Node, Program, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.page import detail_markup
 from roamcheck.checker.counterexamples.clues import finder
+from roamcheck.checker.counterexamples.wording.closing import algorithm_lines, closing_text
+from roamcheck.checker.papers.presenter.clues import ScenarioInvestigation
+from roamcheck.checker.papers.presenter.trace import config_of
 from roamcheck.spec.algorithms import alg5_migrate, returns
+from roamcheck.spec.repaired import mftr_alg2_events
 
 
 def clues_of(model, **options):
@@ -76,6 +80,31 @@ def test_a_lost_message_without_bearing_is_no_clue():
     [trace] = roamcheck.check(network).traces.values()
     assert "ping is sent but dropped" in str(trace)
     assert of_kind(trace.clues, "fate") == []
+
+
+LOG = []
+
+
+class Logging(Forklift):
+    def receive(self, sender, order):
+        LOG.append(order)
+
+
+class Spinning(Forklift):
+    def receive(self, sender, order):
+        while True:
+            with suppress(Exception):
+                self.pings = 0
+
+
+@pytest.mark.parametrize("kind", [Logging, Spinning])
+def test_a_handler_that_only_the_rerun_calls_harms_nothing(kind):
+    nodes = {"gateway": Gateway(), "lift": kind()}
+    moves = [[LinkDown("gateway", "lift"), Inject("gateway", "pick")]]
+    network = Network(nodes, [("gateway", "lift")], moves, eventually_always=[arrives])
+    [fate] = of_kind(clues_of(network), "fate")
+    assert "that link is down" in fate.text
+    assert LOG == []
 
 
 class Leases(Node):
@@ -405,6 +434,61 @@ def test_a_lost_event_of_the_papers_says_since_when_the_route_is_wrong():
     assert view_of(trace).marked_row == 10
 
 
+def test_a_bundled_algorithm_is_named_and_its_source_needs_verbose(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    ending = roamcheck.check("client-then-broker", properties=["delivered"]).ending()
+    short = closing_text(ending)
+    assert len(ending.clues) == 2
+    assert "(TR19 Algorithm 7, lines 48, 52)" in short
+    assert "T_j" not in short
+    assert len(short.splitlines()) <= 13
+    assert "if not fresher(T_j, i.stamp(s)):" in closing_text(ending, is_verbose=True)
+
+
+def test_a_statement_without_a_tag_is_named_by_its_function_or_its_caller():
+    trace = roamcheck.check("client-then-broker", properties=["delivered"])["delivered"].trace
+    case = ScenarioInvestigation(trace, config_of(trace))
+    ran = [s for k in (10, 15) for s in case.record(k, "b2").statements]
+    untagged = {c.source: c for c in map(case.cite, ran) if ".py:" in c.place}
+    assert algorithm_lines([untagged["return Reaction(i, tuple(sends))"]]) == (
+        "TR19 Algorithm 1, lines 20–21"
+    )
+    assert all(each.algorithm.startswith("TR19 Algorithm") for each in untagged.values())
+
+
+def matches_anyway(i, e, rules):
+    return ["s1"]
+
+
+def test_an_unwanted_event_has_the_broker_that_matched_it_and_the_unsubscription():
+    scenario = {
+        "format": "roamcheck-scenario/3",
+        "name": "unwanted",
+        "network": {"brokers": ["b1", "b2"], "leaders": ["b1"], "links": [["b1", "b2"]]},
+        "filters": {"f1": {"f1": 1}, "f2": {"f2": 1}},
+        "subscribers": {"s1": {"at": "b2", "filters": ["f1", "f2"]}},
+        "publishers": {"p1": {"at": "b1"}},
+        "events": {"e1": {"from": "p1", "attributes": {"f2": 1}}},
+        "start": {"subscriptions": "settled"},
+        "moves": [
+            {"id": "m1", "do": "unsubscribe", "subscriber": "s1", "filter": "f2"},
+            {"id": "m2", "do": "publish", "event": "e1", "when": "quiescent", "after": ["m1"]},
+        ],
+    }
+    protocol = roamcheck.variant("mft-pubsub-r", replace={mftr_alg2_events.matched: matches_anyway})
+    send, write = clues_of(scenario, protocol=protocol, properties=["no-phantom"])
+    assert send.text.startswith("b1 still passes e1 on for s1")
+    assert sources(send) == ['return ["s1"]']
+    assert (write.step, write.text) == (1, "s1 unsubscribes from f2, which e1 matches")
+
+
+def test_a_variant_is_not_called_the_printed_pseudocode():
+    protocol = roamcheck.variant("mft-pubsub", replace={returns.concerned: keeps_nothing})
+    text = closing_text(roamcheck.check("client-then-broker", protocol=protocol).ending())
+    assert "default readings" in " ".join(text.split())
+    assert "printed" not in text
+
+
 def keeps_nothing(i, y, m, rules):
     return ()
 
@@ -455,5 +539,5 @@ def test_the_block_the_page_and_json_have_the_same_clues():
 
 def test_a_clue_that_cannot_be_computed_costs_no_counterexample(monkeypatch):
     monkeypatch.setattr(finder, "property_reads", lambda case: 1 / 0)
-    monkeypatch.setattr(finder, "with_replica", lambda *_: 1 / 0)
+    monkeypatch.setattr(finder, "lost_clues", lambda *_: 1 / 0)
     assert "FAILED" in repr(roamcheck.check(leases()))

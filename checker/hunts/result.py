@@ -14,7 +14,6 @@ from typing import Any, Generic
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.wording.display import display_heading, display_name
 from roamcheck.checker.support.facts import (
-    Coverage,
     Fact,
     as_coverage,
     as_fact,
@@ -27,6 +26,7 @@ from roamcheck.checker.verdicts.stats import Stats
 
 from .interface import F, FindingFiles, best_finding
 from .samples import Sample
+from .totals import untested_texts
 
 MAX_NAMED_SEEDS = 6  # the JSON has all
 
@@ -116,15 +116,16 @@ class SeedResult(Result, Generic[F]):
         return verdict, length, details
 
     def sampled_runs(self, name: str) -> str:
-        """Return how many runs back a property's verdict, as a text such as "3 of 12 runs".
+        """Return how many runs back a property's verdict, as a text such as "12 runs".
 
-        For a pass, only the runs that could have shown a violation count.
+        For a pass, only the runs that could have shown a violation count. "Not violated in 3 of 12
+        runs" would read as nine violations.
         """
         sample = self.samples[name]
         judged = self.judged_runs.get(name, self.stats.examples)
         if sample.is_of_goal or judged == self.stats.examples:
             return sample.runs
-        return f"{judged:,} of {sample.runs}"
+        return plural(judged, "run")
 
     def culprit(self) -> str | None:
         """Return the failed property to report, preferring that of the best finding."""
@@ -176,16 +177,9 @@ class SeedResult(Result, Generic[F]):
         return [*lines, *self.blame_lines(), *self.judged_lines(), *map(as_coverage, self.notes)]
 
     def judged_lines(self) -> Iterator[str]:
-        runs = self.stats.examples
-        by_count: dict[int, list[str]] = {}
-        for name, count in self.judged_runs.items():
-            if 0 < count < runs - self.cut_short_runs:
-                by_count.setdefault(count, []).append(self.system.label(name))
-        for count, names in by_count.items():
-            subject = ", ".join(names)
-            verb = "was" if len(names) == 1 else "were"
-            share = f"in {count:,} of {runs:,} runs"
-            yield Coverage("judged", f"{subject} {share}", f"{subject} {verb} judged {share}")
+        judged = {self.system.label(name): runs for name, runs in self.judged_runs.items()}
+        for text in untested_texts(judged, self.stats.examples, self.cut_short_runs):
+            yield coverage_line("untested", text)
 
     def blame_lines(self) -> list[str]:
         return []

@@ -50,10 +50,11 @@ class Peaks(NamedTuple):
     moves: int
 
     def describe(self) -> str:
+        # Leave out `moves`. It counts actions, so it can exceed the moves that the user asked for.
         return (
             f"queues up to {self.longest_queue:,}, versions up to {self.highest_version:,}, and at"
-            f" most {plural(self.filters, 'filter')} per subscriber,"
-            f" {plural(self.events, 'event')} and {plural(self.moves, 'move')} in a run"
+            f" most {plural(self.filters, 'filter')} per subscriber and"
+            f" {plural(self.events, 'event')} in a run"
         )
 
 
@@ -65,7 +66,22 @@ class RunSize(NamedTuple):
 
     def describe(self) -> str:
         events = f"{plural(self.most_events, 'event')} and " if self.most_events else ""
-        return f"at most {events}{plural(self.most_moves, 'move')} in a run"
+        return f"at most {events}{plural(self.most_moves, 'change')} (moves or faults) in a run"
+
+
+def untested_texts(judged: Mapping[str, int], runs: int, cut_short: int) -> Iterator[str]:
+    """Say which properties some runs could not test, apart from the runs that a failure ended.
+
+    `judged` counts the runs that could have violated each property. The text counts the others,
+    since "delivered in 29 of 40 runs" would read as 11 losses.
+    """
+    by_count: dict[int, list[str]] = {}
+    for name, count in judged.items():
+        if 0 < count < runs - cut_short:
+            by_count.setdefault(count, []).append(name)
+    for count, names in by_count.items():
+        subject = f"the {'properties' if names[1:] else 'property'} {', '.join(names)}"
+        yield f"{runs - count:,} of {runs:,} runs could not test {subject}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -18,7 +18,8 @@ from roamcheck.nodes.errors import ModelError
 T = TypeVar("T")
 STORED_NAME = "stored name of terminates"  # a key of the manifest's "asked"
 # The keys of a record under which property names occur, as values or as nested keys.
-NAME_KEYS = ("property", "properties", "conjunct", "judged_runs", "verdicts")
+NAME_KEYS: tuple[str, ...] = ("property", "properties", "conjunct", "judged_runs", "verdicts")
+NAME_KEYS += ("never_judged", "not_violated", "rates")
 
 
 def name_inputs(systems: Iterable[HasStoredNames]) -> dict[str, str]:

@@ -41,8 +41,8 @@ MOVES = {
 }
 
 
-def describe_scenario(scenario: Scenario) -> str:
-    """Return a sentence on the moves, and one on the state that they start from."""
+def describe_moves(scenario: Scenario) -> str:
+    """Return a sentence on a scenario's moves, without its full stop."""
     parts = [*move_sequences(scenario)]
     free = [
         plural(count, noun)
@@ -52,7 +52,12 @@ def describe_scenario(scenario: Scenario) -> str:
     if free:
         parts.append(f"up to {', '.join(free)}")
     label = "Moves, in any order" if len(parts) > 1 else "Moves"
-    return f"{label}: {listed(parts, '; ') or 'none'}. Start: {'; '.join(start(scenario))}."
+    return f"{label}: {listed(parts, '; ') or 'none'}"
+
+
+def describe_scenario(scenario: Scenario) -> str:
+    """Return a sentence on the moves, and one on the state that they start from."""
+    return f"{describe_moves(scenario)}. Start: {'; '.join(start(scenario))}."
 
 
 def move_sequences(scenario: Scenario) -> Iterator[str]:

@@ -6,12 +6,13 @@ listed separately, since only *required* properties decide whether a sweep passe
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
+from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import overview
@@ -122,10 +123,10 @@ def choose_traces(
     return [*chosen["broken"], *chosen["fixed"]]
 
 
-def description(trace: str) -> str | None:
+def description(trace: str, describe: Callable[[Scenario], str] = describe_scenario) -> str | None:
     """Describe in words the scenario inside a trace, since a row has only the scenario's name."""
     try:
-        return describe_scenario(trace_format.loads(trace, "the trace").header.scenario)
+        return describe(trace_format.loads(trace, "the trace").header.scenario)
     except RoamcheckError:
         return None
 

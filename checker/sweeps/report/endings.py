@@ -6,11 +6,14 @@ A sweep is many checks or random runs (a *hunt*) with stored results. The comman
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.counterexamples.wording.display import display_heading
+from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.papers.enumeration.space import DEFAULT_KINDS, KINDS
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
@@ -21,7 +24,7 @@ from roamcheck.checker.verdicts.ending import Ending, Word
 
 from .kinds import HuntSummary, Summary
 from .limits import assumptions, merged, some_of, stored_facts
-from .overview import SETTINGS, is_required
+from .overview import SETTINGS, is_required, scenario_noun
 from .verdict import OLD_ROWS, Configuration, Failure, SweepVerdict
 
 if TYPE_CHECKING:
@@ -29,11 +32,11 @@ if TYPE_CHECKING:
 
 MAX_ASSUMPTION_GROUPS = 6  # with more, the block omits which configuration assumes what
 OUTCOMES = {
-    "violated": "a violation in",
-    "error": "an error in",
-    "undecided": "undecided in",
-    "holds": "all required properties hold in",
-    "not-applicable": "not applicable in",
+    "violated": "fails",
+    "error": "ends in an error in",
+    "undecided": "is undecided in",
+    "holds": "passes",
+    "not-applicable": "does not apply to",
 }
 
 
@@ -56,6 +59,8 @@ def sweep_ending(
     has_passed = verdict.passes_warnings_aside
     if has_passed and gate.is_strict and not verdict.passes_strict:
         ending = ending._replace(word=Word.NOT_PASSED, refused=gate.refused(objections))
+        if isinstance(verdict, SweepVerdict):
+            ending = ending._replace(headline=f"but for warnings, {ending.headline}")
     if verdict.unfinished:
         resume = "--resume" if is_command else "resume=True"
         ending = ending.adding(
@@ -76,18 +81,56 @@ def checks_ending(verdict: SweepVerdict) -> Ending:
     word = Word.of(verdict.lenient_code, has_failed=counts["violated"] > 0)
     if word is Word.PASSED and not counts["holds"]:
         word = Word.UNDECIDED
-    parts = [f"{phrase} {counts[key]:,}" for key, phrase in OUTCOMES.items() if counts[key]]
-    if parts:
-        noun = "scope" if verdict.kind == SCOPES else "configuration"
-        parts[0] += f" of {plural(len(configurations), noun)}"
     return Ending(
         word,
-        "; ".join(parts) or "no configuration has a result",
+        "; ".join(tallies(verdict)) or "no configuration has a result",
         cause=cause_of(verdict),
-        facts=[*outcome_facts(verdict), *assumption_facts(verdict)],
+        facts=[*enumeration_facts(verdict), *outcome_facts(verdict), *assumption_facts(verdict)],
         exit_reason="no job has found a violation",
         aside=("assumes", "varies") if word is Word.FAILED and not counts["holds"] else (),
     )
+
+
+def tallies(verdict: SweepVerdict) -> Iterator[str]:
+    """Yield each protocol's outcomes, such as "mft-pubsub fails 8 of 18 scenarios".
+
+    A sum over the protocols would hide which of them passes. Those that fail come first.
+    """
+    by_subject: dict[str, Counter[str]] = {}
+    for each in verdict.configurations.values():
+        row = each.exploration
+        subject = row.get("protocol") or row.get("network") or "the sweep"
+        by_subject.setdefault(subject, Counter())[each.outcome] += 1
+    nouns = {SCOPES: "scope", SCENARIOS: scenario_noun(verdict.asked)}
+    for subject, counts in sorted(by_subject.items(), key=lambda item: not item[1]["violated"]):
+        total = plural(counts.total(), nouns.get(verdict.kind, "configuration"))
+        first, *others = (key for key in OUTCOMES if counts[key])
+        share = f"{counts[first]:,} of " if others else ""
+        if not others and counts.total() > 1 and not verdict.unfinished:
+            share = "all "
+        rest = (f"{OUTCOMES[key]} {counts[key]:,}" for key in others if key != "holds")
+        yield " and ".join([f"{subject} {OUTCOMES[first]} {share}{total}", *rest])
+
+
+def enumeration_facts(verdict: SweepVerdict) -> Iterator[Fact]:
+    """Yield how many scenarios Z3 has listed, and their sizes and moves."""
+    rows = (each.exploration for each in verdict.configurations.values())
+    names = {row["scenario"] for row in rows if row.get("place") == "enumerated"}
+    if not names or not (bounds := verdict.asked.get("bounds")):
+        return
+    sizes = []
+    for name, text in bounds.items():  # the manifest has each option as `str` prints it
+        ends = re.fullmatch(r"range\((\d+), (\d+)\)", text)
+        if ends and (text != "range(1, 2)" or name not in ("components", "publishers", "filters")):
+            sizes.append(counted(range(*map(int, ends.groups())), name.removesuffix("s")))
+    kinds = bounds["kinds"].replace(" ", "").split(",")
+    if kinds == ["None"]:
+        kinds = [KINDS[kind] for kind in DEFAULT_KINDS]
+    is_all = not verdict.unfinished and bounds["at_most"] == "None" and bounds["where"] == "()"
+    extent = f"all {len(names):,}" if is_all else f"{len(names):,} of those"
+    yield Fact("scenarios", f"{extent} that the solver Z3 lists with {', '.join(sizes)}")
+    order = "all concurrent" if bounds["unordered"] == "True" else "in every partial order"
+    yield Fact("moves", f"{', '.join(kinds)}; {order}")
 
 
 def required_failures(verdict: SweepVerdict) -> list[Failure]:
@@ -140,7 +183,8 @@ def outcome_facts(verdict: SweepVerdict) -> Iterator[Fact]:
     if bounded and verdict.kind != SCOPES:  # a sweep of scopes lists its bounds separately
         yield Fact("bounded", f"{plural(bounded, 'configuration')} only within the model's bounds")
     if selected := verdict.asked.get("--property") or verdict.asked.get("properties"):
-        yield Fact("checks", f"only {', '.join(selected)}")
+        noun = "properties" if selected[1:] else "property"
+        yield Fact("checks", f"only the {noun} {', '.join(selected)}")
 
 
 def assumption_facts(verdict: SweepVerdict) -> Iterator[Fact]:

@@ -21,6 +21,7 @@ from .hunt_grid import cell_numbers, distinct_cells
 from .hunt_overview import Table
 from .kinds import HuntSummary
 
+WITH_MOVE = "runs with the move"
 HIDING = "A run ends at its first failure, so one property can hide another."
 
 
@@ -53,7 +54,7 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
             if name == ANY or any(seeds_by_property(cell)[name] for cell in cells):
                 rows.append([*keys, name, *(rate_text(cell, name) for cell in cells)])
         if "kinds" in axes:
-            rows.append([*keys, "runs with the move", *map(moves_text, cells)])
+            rows.append([*keys, WITH_MOVE, *map(moves_text, cells)])
     runs = run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
     has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
     subject = "Failing or suspected runs" if has_suspects else "Failing runs"

@@ -15,11 +15,12 @@ from math import sqrt
 from typing import Any
 
 from roamcheck.checker.core.results.result import display_status
+from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.schema import fails_only_strict
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import NOT_STRICT
-from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.properties import FAILURES, PROPERTIES
 
 from . import probabilities
 from .kinds import CheckSummary, GridSummary, ProbabilitySummary
@@ -277,6 +278,12 @@ def varied_settings(summary: CheckSummary) -> list[str]:
     ]
 
 
+def scenario_noun(asked: Row) -> str:
+    """Return "scenario" if a sweep checks each scenario once per protocol, else "configuration"."""
+    is_varied = any(len(asked.get(key) or ()) > 1 for key in SETTINGS.values())
+    return "configuration" if is_varied else "scenario"
+
+
 def shared_settings(summary: CheckSummary) -> str:
     """Return the settings in which all configurations of a sweep of scenarios agree."""
     values = {name: setting_values(summary, name) for name in SETTINGS}
@@ -437,6 +444,21 @@ def varied_first(causes: Sequence[Row]) -> list[Row]:
         ranked.append((seen[key], cause))
         seen[key] += 1
     return [cause for _, cause in sorted(ranked, key=lambda item: item[0])]
+
+
+def effect_of(row: Row) -> str:
+    """Say what goes wrong in a scenario's trace, such as "event not delivered"."""
+    # The text of a failed check may say what should hold or what went wrong, so just quote it.
+    return FAILURES.get(row["property"]) or f'at the check "{display_text(row["conjunct"])}"'
+
+
+def scenario_failure(row: Row) -> str:
+    """Say what goes wrong in a scenario's trace, for which protocol, and after which moves."""
+    text = f"{row['protocol']} violates {row['property']} in {plural(row['length'], 'step')}"
+    if row.get("radio") not in (None, "reliable"):
+        text += f" with radio {row['radio']}"
+    text += f": {effect_of(row)}"
+    return f"{text}. {row['moves']}." if row.get("moves") else f"{text} ({row['scenario']})"
 
 
 def replay_command(cause: Row) -> str:

@@ -18,14 +18,15 @@ from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.hunt_comparison import ANY
 from roamcheck.checker.sweeps.report.hunt_endings import CUT_SHORT
 from roamcheck.checker.sweeps.report.hunt_overview import Table
-from roamcheck.checker.sweeps.report.hunt_rates import rate_table
+from roamcheck.checker.sweeps.report.hunt_rates import WITH_MOVE, rate_table
 from roamcheck.checker.sweeps.report.kinds import HuntSummary, Summary
 from roamcheck.checker.verdicts.ending import Ending
+from roamcheck.spec.properties import failure_name
 
 from .tables import page_width, table_lines
 
 # The labels of the facts that go above the table.
-MOVABLE = ("base", "untested", "note", "judged", "exercised", "each run", "moves", "assumes")
+MOVABLE = ("base", "untested", "note", "exercised", "each run", "moves", "assumes")
 LATER_ROWS = 2  # the callers add the exit code and a command to the closing block
 
 
@@ -63,7 +64,11 @@ def rate_lines(table: Table) -> list[str]:
         words = [f"{table.columns[index]}={row[index]}" for index in range(1, keys)]
         if not has_one_protocol:
             words.insert(0, row[0])
-        name = (" ".join(words) or ANY) if row[keys] == ANY else f"- {row[keys]}"
+        name = row[keys]
+        if name == ANY:
+            name = " ".join(words) or ANY
+        else:
+            name = f"- {name if name == WITH_MOVE else failure_name(name)}"
         rows.append([name, *row[keys + 1 :]])
     columns = [table.rows[0][0] if has_one_protocol else "protocol", *table.columns[keys + 1 :]]
     title = wrap_words(f"{table.title}:", page_width())

@@ -50,6 +50,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code
+from roamcheck.spec.properties import FAILURES
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
@@ -244,18 +245,18 @@ def worst_example(summary: Summary) -> Row | None:
 
 def example_text(summary: Summary, row: Row) -> str:
     from roamcheck.checker.sweeps.report.hunt_overview import is_added
-    from roamcheck.checker.sweeps.report.overview import combination_name
+    from roamcheck.checker.sweeps.report.overview import combination_name, scenario_failure
 
-    if isinstance(summary, ScopeSummary):
-        where = f"{row['label']}, {row['scope']}"
-    elif isinstance(summary, ScenarioSummary):
-        where = f"{row['scenario']}, {row['protocol']}, radio {row['radio']}"
-    else:
-        where = combination_name(row)
-    steps = plural(row["steps" if isinstance(summary, ScopeSummary) else "length"], "step")
+    if isinstance(summary, ScenarioSummary):
+        return scenario_failure(row)
+    is_scope = isinstance(summary, ScopeSummary)
+    where = f"{row['label']}, {row['scope']}" if is_scope else combination_name(row)
+    steps = plural(row["steps" if is_scope else "length"], "step")
     text = f"{row['property']} is violated in {steps} ({where})"
     if is_added(row):
         text = f"your property {text}"
+    if is_scope and "network" not in row and row["property"] in FAILURES:
+        return f"{text}: {FAILURES[row['property']]}"
     # Just quote the text of the failed check. It may say what should hold or what went wrong, so no
     # explanation fits both.
     check = display_text(row["conjunct"])

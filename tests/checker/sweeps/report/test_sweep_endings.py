@@ -1,6 +1,7 @@
 """A sweep and its report end with the same verdict, its limits, and a command that works."""
 
 import json
+import re
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -161,9 +162,32 @@ def test_a_hunt_states_its_bounds_and_what_it_has_judged():
     (hunt,) = report_json(Path("my results").absolute())["hunts"]
     (entry,) = json.loads(Path("my results/sweep.json").read_text())["asked"]["configurations"]
     limits = [display_heading(line).partition(": ")[2] for line in entry["bounds"]]
-    limits += [f"only {hunt['judged_runs']['delivered']} of 12", "not a proof", "reliable radio"]
+    limits += [f"{12 - hunt['judged_runs']['delivered']} of 12 runs could not test", "not a proof"]
+    limits.append("reliable radio")
     for done in texts:
+        assert set(re.findall(r"(\d+) moves", flat(done.stdout))) == {"6"}
         assert [each for each in limits if each not in flat(done.stdout)] == []
+
+
+def test_an_enumeration_ends_with_its_size_and_each_protocol():
+    words = "--enumerate --moves=1 --kinds=migrate --unordered --property=delivered"
+    swept = sweep(f"{words} --protocol=mft-pubsub-r --protocol=mft-pubsub --workers=1")
+    outcomes = report_json(Path("my results").absolute())["outcomes"]
+    failed = sum(row["violated"] for row in outcomes)
+    total = outcomes[0]["configurations"]
+    for done in swept, roamcheck("report", "my results"):
+        block = closing(done.stdout).text
+        assert f"mft-pubsub fails {failed} of {total} scenarios; mft-pubsub-r passes all" in block
+        assert f"all {total} that the solver Z3 lists with 3 brokers" in block
+        assert re.search(r"event not delivered\. Moves.* migrates to", block)
+        assert "b3-s1" not in block
+
+
+def test_a_hunt_ends_with_each_protocol_and_names_its_failures():
+    words = "--brokers=3,4 --moves=5 --seeds=4 --protocol=mft-pubsub-r --protocol=mft-pubsub"
+    text = flat(sweep(f"{words} --workers=1").stdout)
+    assert re.search(r"mft-pubsub fails \d of 8 random runs; mft-pubsub-r fails none of 8", text)
+    assert "- route loops or ends" in text
 
 
 def test_an_interrupted_sweep_says_how_to_go_on(monkeypatch):

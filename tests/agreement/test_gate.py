@@ -294,7 +294,8 @@ def test_a_bad_entry_is_refused(verb, entry, problem):
         getattr(api, verb)("floods.py:clean", accept=entry)
 
 
-def test_a_suite_accepts_warnings_and_a_test_adds_its_own(pytester):
+@pytest.mark.parametrize("flags", [["-q"], [], ["-v"]])
+def test_a_suite_accepts_warnings_and_a_test_adds_its_own(pytester, flags):
     pytester.makeini("[pytest]\nroamcheck_accept =\n  unused-stub\n  set-order")
     pytester.makepyfile(
         suite_floods=MODELS,
@@ -310,11 +311,12 @@ def test_a_suite_accepts_warnings_and_a_test_adds_its_own(pytester):
         """,
     )
     pytester.chdir()
-    result = pytester.runpytest("--roamcheck-strict")
+    result = pytester.runpytest("--roamcheck-strict", *flags)
     result.assert_outcomes(passed=2, failed=1)
+    accepted = "roamcheck: accepted: unused-stub:os.getpid, vacuous:"
+    assert (accepted in result.stdout.str()) == ("-v" in flags)
     result.stdout.fnmatch_lines_random(
         [
-            "roamcheck: accepted: unused-stub:os.getpid, vacuous:*",
             "roamcheck: note: set-order is accepted, but *",
             "*test_by_suite: note: finalizer is accepted, but *",
             "*accept=*'vacuous:*",

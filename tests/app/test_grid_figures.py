@@ -127,3 +127,40 @@ def test_failures_count_the_runs_that_made_each_move(tmp_path):
     ]
     assert len(exhibit.caption.split()) <= 60
     assert any("world real" in note for note in exhibit.notes)
+
+
+def test_a_panel_gives_its_loss_with_a_unit():
+    points = [point(50, brokers=size, loss=rate) for size in "345" for rate in ("0", "5")]
+    assert [axes.get_title() for axes in curves.plot_points(points).axes] == ["0% loss", "5% loss"]
+
+
+def test_a_panel_of_failures_names_the_failure_and_its_legend_the_reading(tmp_path):
+    options = "--protocol=mft-pubsub --reading=hop-test=listed --property=delivered"
+    record, _ = swept(tmp_path, f"{options} --brokers=3,4 --moves=12 --seeds=12")
+    exhibit = grid_figures.failures_exhibit(HuntSummary(record))
+    figure = exhibit.plot()
+    assert [axes.get_title() for axes in figure.axes] == ["any failure", "event not delivered"]
+    assert [text.get_text() for text in figure.legends[0].texts] == ["mft-pubsub hop-test=listed"]
+    assert "hop-test=listed" in exhibit.caption
+    assert "delivered" in {row[2] for row in exhibit.table}  # scripts read the property's name
+    assert exhibit.typeset[2][1] == "delivered: event not delivered"
+    roamcheck("report", "d", "--html=page.html", cwd=tmp_path)
+    assert "<td>delivered: event not delivered</td>" in (tmp_path / "page.html").read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--protocol=mft-pubsub --brokers=2,3 --moves=2 --seeds=1",
+        "--protocol=mft-pubsub --brokers=2 --moves=1 --events=1 --loss=0 --seeds=1",
+        "client-migration",
+    ],
+    ids=["hunt", "delivery", "scenario"],
+)
+def test_every_figure_and_caption_names_each_reading(tmp_path, options):
+    readings = "split-horizon=on", "hop-test=listed"
+    swept(tmp_path, " ".join([options, *(f"--reading={each}" for each in readings)]))
+    roamcheck("report", "d", "--figures=f", "--html=f/page.html", cwd=tmp_path)
+    paths = [path for kind in ("svg", "txt", "html") for path in tmp_path.glob(f"f/*.{kind}")]
+    assert len(paths) >= 3
+    assert [p.name for p in paths if not all(r in p.read_text("utf-8") for r in readings)] == []

@@ -23,12 +23,11 @@ from roamcheck.checker.papers.coverage.instrumentation import source, tags
 from roamcheck.checker.papers.coverage.line_tags import (
     Lines,
     describe,
-    format_ranges,
     parse_citations,
 )
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.storage.files import write_text
-from roamcheck.checker.support.text import plural
+from roamcheck.checker.support.text import format_ranges, plural
 from roamcheck.checker.sweeps.report import overview
 from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.report.summary import trace_name
@@ -78,7 +77,7 @@ def render_causes(causes: Sequence[Row], traces: Traces) -> str:
         size += len(items[-1])
     parts = []
     for (protocol, name), (first, *others) in groups.items():
-        title = f"{protocol} violates {name}" if protocol else name
+        title = f"{protocol} violates {name}" if protocol else f"{name} is violated"
         meaning = PROPERTIES[name].description if protocol and name in PROPERTIES else ""
         parts.append(f"<h3>{escape(title)}</h3>")
         if meaning:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from math import ceil, floor, log10
 
 from roamcheck.app.pages.chart import Box, draw_text
+from roamcheck.app.pages.grid_figures import reading_sentences, titled_rates
 from roamcheck.app.pages.probability_plot import LogAxis, coordinates
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
@@ -23,7 +24,6 @@ from roamcheck.checker.sweeps.report.hunt_overview import (
     failure_table,
     size_table,
 )
-from roamcheck.checker.sweeps.report.hunt_rates import rate_table
 from roamcheck.checker.sweeps.report.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.spec.readings import READINGS
@@ -74,7 +74,7 @@ def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
     sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(by_cell))
     runs = plural(sum(hunt["seeds"] for hunt in by_cell.hunts), "run")
     steps = plural(sum(hunt["steps"] for hunt in by_cell.hunts), "step")
-    result = summary.result
+    result = [*summary.result, *reading_sentences(summary.asked)]
     overview = rates_by_cell(by_cell) if is_grid else failure_rates(summary)
     if any(hunt_overview.comparison_sentences(summary)):  # a variant is compared with its base
         outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
@@ -107,7 +107,7 @@ def headline(hunts: Sequence[Row]) -> str:
 
 def rates_by_cell(summary: HuntSummary) -> str:
     """Return the table of the shares of failing runs by workload."""
-    title, columns, rows, remark = rate_table(summary)
+    title, columns, rows, remark = titled_rates(summary)
     cells = [[*map(escape, row)] for row in rows]
     return f"<h3>{escape(title)}</h3>{table(columns, cells, is_whole=True)}{note(remark)}"
 

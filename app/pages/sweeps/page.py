@@ -11,6 +11,7 @@ from itertools import groupby
 from typing import TypeVar
 
 from roamcheck.app.pages.chart import MARKERS
+from roamcheck.app.pages.grid_figures import reading_sentences
 from roamcheck.app.pages.page import stylesheet
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.support.html import escape
@@ -26,7 +27,7 @@ from roamcheck.checker.sweeps.report.kinds import (
 )
 from roamcheck.checker.sweeps.report.overview import Counts
 from roamcheck.checker.sweeps.report.tables import MAX_ERRORS
-from roamcheck.spec.properties import PROPERTIES
+from roamcheck.spec.properties import PROPERTIES, failure_label
 
 from .causes import Traces, render_causes
 from .changes import ChangeRows
@@ -205,6 +206,7 @@ def heat_map(summary: CheckSummary) -> str:
         notes.append("A goal that is unreachable counts as violated.")
     if not is_network and (shared := overview.shared_settings(summary)):
         notes.append(f"In every configuration: {shared}.")
+    notes += reading_sentences(summary.asked)
     if len(groups) > len(columns):
         notes.append(f"These are the first {MAX_COLUMNS} of {len(groups):,} columns.")
     grid = f'<table class="heat">{"".join(rows)}</table>'
@@ -308,7 +310,7 @@ def rates(summary: CheckSummary) -> str:
         return ""
     rows = [
         [
-            escape(row["property"]),
+            escape(failure_label(row["property"], not isinstance(summary, GridSummary))),
             escape(row["group"]),
             f"{row['violated']:,} of {row['searches']:,}",
             f"{row['rate']:.0%} ({row['low']:.0%}–{row['high']:.0%})",
@@ -323,7 +325,7 @@ def rates(summary: CheckSummary) -> str:
         "Configurations too large to explore were searched at random, once per seed. This is how"
         " often a search found a violation, with a 95% Wilson interval."
     )
-    return introduction + table(["property", "configurations", "searches", "rate", "0–100%"], rows)
+    return introduction + table(["failure", "configurations", "searches", "rate", "0–100%"], rows)
 
 
 def coverage(summary: ScenarioSummary) -> str:

@@ -27,6 +27,17 @@ def stated_phrases(record: Mapping[str, Any]) -> list[str] | None:
     return faults and [*faults, *record.get("program_assumptions", ())]
 
 
+def given_readings(asked: Mapping[str, Any]) -> dict[str, str]:
+    """Return a sweep's `--reading` options by name, from its stored settings.
+
+    A sweep of scenarios stores each as "name=value", or as a pair if the Python API started it.
+    """
+    stored = asked.get("reading") or ()
+    if isinstance(stored, Mapping):
+        return dict(stored)
+    return dict(each.split("=") if isinstance(each, str) else each for each in stored)
+
+
 def fact_pairs(lines: Iterable[str], default: str = "bounds") -> list[list[str]]:
     """Return [label, text] for each phrase in the `lines` of a result's heading.
 

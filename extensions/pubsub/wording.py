@@ -21,7 +21,7 @@ from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, liv
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.checker.counterexamples.wording.changes import SlotChange, SourceLine
 from roamcheck.checker.hooks import NetworkHooks
-from roamcheck.checker.support.text import plural, wrap_lines
+from roamcheck.checker.support.text import plural
 from roamcheck.model.interface import Value
 from roamcheck.model.network import ALL, DEFAULT_TRANSPORT, Network
 from roamcheck.nodes.interface import NodeState
@@ -158,7 +158,7 @@ def is_relayed(step: TraceStep) -> bool:
     return step.action in fates.DELIVERIES and step.arguments["to"].endswith(RELAY)
 
 
-def in_papers_notation(step: TraceStep, change: SlotChange) -> list[SlotChange]:
+def field_changes(step: TraceStep, change: SlotChange) -> list[SlotChange]:
     """Split a change of `own`, a bundled protocol's whole state, into changes of its fields."""
     from roamcheck.checker.papers.presenter.changes import diff_slot
 
@@ -168,7 +168,8 @@ def in_papers_notation(step: TraceStep, change: SlotChange) -> list[SlotChange]:
     old, new = (live_node(nodes[change.slot]) for nodes in states)
     if not isinstance(new, PaperBroker | PaperSubscriber):
         return [change]
-    return [*diff_slot(change.slot, old.own, new.own)]
+    # A route change occurs for each of the subscriber's filters, with the same text.
+    return [*{str(each): each for each in diff_slot(change.slot, old.own, new.own)}.values()]
 
 
 class StoryPresenter(NodePresenter):
@@ -196,9 +197,11 @@ class StoryPresenter(NodePresenter):
             if is_of_base or attribute.startswith(ATTRIBUTES) or self.is_hidden(sender):
                 continue
             if receiver.endswith(RELAY):
-                shown.append(replace(change, slot=f"{change.slot.removesuffix(RELAY)} (direct)"))
+                texts = change.slot, change.shown
+                slot, text = (f"{each.removesuffix(RELAY)} (direct)" for each in texts)
+                shown.append(replace(change, slot=slot, shown=change.shown and text))
             elif attribute == "own":
-                shown += in_papers_notation(step, change)
+                shown += field_changes(step, change)
             else:
                 shown.append(change)
         return shown
@@ -315,7 +318,8 @@ class StoryPresenter(NodePresenter):
         return EventInvestigation(trace, subject)
 
     @override
-    def start_lines(self, trace: Trace) -> list[str]:
+    def explain(self, trace: Trace) -> str:
+        """Return the steps, then the trees and the story, which ends with what goes wrong."""
         with self.imports():
-            paragraphs = wrap_lines(story(trace))
-        return [*paragraphs, *tree_lines(trace), *super().start_lines(trace)]
+            paragraphs = story(trace)
+        return "\n".join([super().explain(trace), *tree_lines(trace), *paragraphs])

@@ -85,7 +85,7 @@ def test_sweeps_store_the_released_heading():
 def test_a_name_keeps_its_brackets(a, b):
     text = str(check(greeters({a: [b], b: [a]}, fails=True))[is_deaf].trace)
     assert f"{a}: heard" in text or f"{b}: heard" in text
-    assert f"{a}→{b}: +" in text or f"{b}→{a}: +" in text
+    assert f"{a} sends " in text or f"{b} sends " in text
 
 
 def test_help_shows_how_to_check_every_graph():

@@ -16,8 +16,8 @@ HOLDING = {"scenario": "no-phantom", "network": "bounded"}
 SEARCH = "search --strategy swarm --examples 30"
 SIMULATE = "simulate --runs 30 --moves 0.02"
 FORMS = {
-    "text": "every step has been replayed",
-    "steps": "every step has been replayed",
+    "text": " is violated, ",
+    "steps": " is violated, ",
     "html": "<html",
     "svg": "<svg",
     "shiviz": '{"b1":',

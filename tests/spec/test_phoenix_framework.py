@@ -150,8 +150,8 @@ def test_unsubscribe_in_flight_makes_brokers_match_an_event_differently() -> Non
     trace = result.traces["same-matching"]
     assert trace.length == 11
     text = str(trace)
-    assert "b3 sends UNS(f1, s1) to b2" in text
-    assert "b2 receives UNS" not in text
+    assert "b3 sends s1's cancellation of f1 (UNS) to b2" in text
+    assert "b2 receives s1's cancellation" not in text
 
 
 def test_same_matching_property_is_rejected_without_first_broker_matching() -> None:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from roamcheck.checker.counterexamples.traces.elapsed import Microseconds, format_seconds, is_tick
 from roamcheck.checker.counterexamples.traces.fates import CUT_OFF, FATE_TEXTS, HELD
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
-from roamcheck.checker.counterexamples.wording.changes import SlotChange, wording_of
+from roamcheck.checker.counterexamples.wording.changes import SlotChange, sending, wording_of
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
 from roamcheck.model.compiler.execution import CUT, CUT_AT
@@ -93,7 +94,7 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
                 suffix += ", held by the partition"
             yield from (SlotChange(f"{u}→{v}", f"{show(m)} {FATE_TEXTS[CUT_OFF]}") for m in removed)
             for m in added:
-                yield SlotChange(f"{u}→{v}", f"+ {show(m)}{suffix}", sent=(u, v, m))
+                yield replace(sending(u, v, show(m), suffix), sent=(u, v, m))
     # Report the messages in flight that this step's partition now holds back.
     for (u, v, _), messages in slots.queues(step.after).items() if held else ():
         if (u, v) in held and (u, v) not in slots.held(step.before):

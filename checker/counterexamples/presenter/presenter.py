@@ -35,6 +35,7 @@ from roamcheck.checker.counterexamples.wording.changes import (
     diff_multiset,
     diff_queue,
     display_value,
+    sending,
     slot_differences,
 )
 from roamcheck.checker.counterexamples.wording.display import display_slot
@@ -420,6 +421,12 @@ class NodePresenter(Presenter):
         show = self.format_message if is_channel else self.show
         if spec.requester:
             return self.request_changes(step, name, old, new)
+        if is_channel and isinstance(old, tuple) and not self.is_stored:
+            from roamcheck.checker.counterexamples.traces.queue_changes import multiset_difference
+
+            ends = LinkSlots.of(step.model).channels[slot]
+            if not [*multiset_difference(old, new)]:
+                return (sending(*ends, show(each)) for each in multiset_difference(new, old))
         # Only a slot whose append function is `extend` keeps FIFO order.
         if isinstance(old, tuple) and spec.append is not extend:
             texts = diff_multiset(old, new, show)

@@ -244,6 +244,7 @@ class Trace:
     # How the trace differs from the run without delays or faults; None if that is unknown.
     deviations: tuple[Deviation, ...] | None = None
     shows_every_step: bool = False  # if False, its text may summarize runs of steps
+    shows_code: bool = False  # whether its text has message fields and executed pseudocode lines
     shortens_state: bool = False  # whether its text shows only a part of a large final state
     marked_step: int | None = None  # the number of the step that its text marks with "◆"
     # The clues that explain `marked_step`. Empty if that step is marked as the point of no return.
@@ -511,18 +512,21 @@ class Trace:
             return self.silenced_timers
         return [*self.system.presenter.notes(self), *self.silenced_timers]
 
-    def text(self, is_verbose: bool = False) -> str:
+    def text(self, is_verbose: bool = False, *, is_whole: bool = False) -> str:
         """Return the trace as a result shows it, with "◆" at the step that best explains it.
 
-        Unless `is_verbose`, details that do not bear on the violation are omitted: some changes in
-        a scenario's trace, or parts of a large final state in a network's.
+        By default, details that do not bear on the violation are omitted: some changes in a
+        scenario's trace, or parts of a large final state in a network's. `is_whole` keeps them.
+        `is_verbose` also adds a scenario's message fields and executed lines of pseudocode.
         """
         presenter = self.system.presenter
         max_states = min(presenter.lookahead(), LOOKAHEAD_STEPS // (len(self.model.steps) + 1))
-        shortens = not (is_verbose or self.model.is_scenario)
+        is_whole = is_whole or is_verbose
+        shortens = not (is_whole or self.model.is_scenario)
         marked = self.marked(ReferenceGraph, max_states, LOOKAHEAD_SECONDS, shortens_state=shortens)
         with self.system.imports():  # set up the checks of user code once, not for every step
-            return str(marked) if is_verbose else presenter.summary(marked)
+            marked = replace(marked, shows_code=is_verbose)
+            return str(marked) if is_whole else presenter.summary(marked)
 
     @cached_property
     def clues(self) -> tuple[Clue, ...]:
@@ -843,8 +847,6 @@ class Builder(Protocol):
 
     def with_layout(self, use: Callable[[Model, NodeLayout], None]) -> None: ...
 
-    def without_memos(self) -> AbstractContextManager[object]: ...
-
     def all_guards(self) -> Sequence[Guards]: ...
 
 
@@ -868,7 +870,7 @@ class TraceSource(Protocol):
 
     def imports(self) -> AbstractContextManager[object]: ...
 
-    def second_builder(self) -> Builder: ...
+    def builder(self) -> Builder: ...
 
     def describe(self) -> dict[str, Any]: ...
 

@@ -54,6 +54,7 @@ class SlotChange:
     sent: tuple[str, str, Any] | None = field(default=None, compare=False)  # from, to, message
     # The source lines that made the change. JSON omits them.
     lines: tuple[SourceLine, ...] = field(default=(), compare=False)
+    is_sentence: bool = field(default=False, compare=False)  # `shown` needs no slot in front
 
     def made_by(self, lines: Iterable[SourceLine]) -> SlotChange:
         return replace(self, lines=tuple(dict.fromkeys(lines))[-MAX_LINES:])
@@ -64,7 +65,13 @@ class SlotChange:
             text += f" (at {', '.join(map(str, self.lines))})"
         # Omit the name of a built-in slot such as "(overlay)", but not of a node called "(0, 1)".
         is_built_in = re.fullmatch(r"\([a-z][^,→]*\)", self.slot)
-        return text if is_built_in else f"{self.slot}: {text}"
+        return text if is_built_in or self.is_sentence else f"{self.slot}: {text}"
+
+
+def sending(sender: str, receiver: str, message: str, suffix: str = "") -> SlotChange:
+    """Return the change by which a message, given as text, enters a channel."""
+    shown = f"{sender} sends {message} to {receiver}{suffix}"
+    return SlotChange(f"{sender}→{receiver}", f"+ {message}{suffix}", shown, is_sentence=True)
 
 
 def display_value(value: Any) -> str:

@@ -14,7 +14,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from string import ascii_lowercase
 from types import CodeType, FrameType
 from typing import Any
 
@@ -63,30 +62,6 @@ def parse_citations(citations: Iterable[str]) -> tuple[Lines, ...]:
             for first, last in re.findall(r"(\d+)(?:–(\d+))?", match[3]):
                 cited.update(range(int(first), int(last or first) + 1))
     return tuple(Lines(*listing, tuple(sorted(cited))) for listing, cited in numbers.items())
-
-
-class Legend:
-    """Short labels for the code paths in a trace: 6a and 6b are two paths through Algorithm 6."""
-
-    def __init__(self) -> None:
-        self.names: dict[Lines, str] = {}
-
-    def tag(self, lines: tuple[Lines, ...]) -> str:
-        """Return the labels of a step's code paths, such as "6a 2a"."""
-        return " ".join(map(self.name, lines))
-
-    def name(self, part: Lines) -> str:
-        """Return the label of a code path, assigning the next free one if it is new."""
-        if part not in self.names:
-            index = sum(other.algorithm == part.algorithm for other in self.names)
-            letter = ascii_lowercase[index % 26] * (index // 26 + 1)  # after z comes aa, then bb
-            self.names[part] = part.algorithm.removeprefix("Alg. ") + letter
-        return self.names[part]
-
-    def entries(self) -> Iterator[tuple[str, Lines]]:
-        """Yield each label with its lines, sorted by algorithm."""
-        for part in sorted(self.names, key=lambda part: int(part.algorithm.removeprefix("Alg. "))):
-            yield self.names[part], part
 
 
 def printed_lines(step: Step, state: State, margin: str) -> tuple[Lines, ...]:

@@ -8,7 +8,7 @@ timestamps.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable
 
 from roamcheck.checker.counterexamples.traces.conclusion import conclusion
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
@@ -16,9 +16,8 @@ from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.support.text import text_width, wrap_lines
 from roamcheck.checker.verdicts.failures import INDENT
-from roamcheck.spec.messages import Bmig, Bquery, Bsub, Mig, unwrapped
 
-from .changes import DrawnChange, NodeChange, QueueChange, RouteChange, Topic
+from .changes import NodeChange, QueueChange, Topic
 from .explanations import EXPLAINERS, explain_violation, is_loop
 
 # A step's citation of the paper ends at this column. Further right, a reader could not tell which
@@ -36,12 +35,6 @@ TOPICS: dict[str | None, set[Topic]] = {
     **{name: {Topic.ROUTES, Topic.EVENTS} for name in EVENT_PROPERTIES},
     **{name: {Topic.TIMESTAMPS} for name in ("hop-count-exact", "timestamp-bound")},
     **{name: set() for name in TREE_PROPERTIES},
-}
-MESSAGE_NOTATION = {  # a legend for the messages whose fields are not self-explanatory
-    Mig: "MIG(subscriber, its last broker, timestamp, hops)",
-    Bmig: "BMIG(C=moved along, O=others, h=hops), as (subscriber, timestamp, hops)",
-    Bquery: "BQUERY(subscriber, timestamp, hops)",
-    Bsub: "BSUB(subscriber, filters, (timestamp, hops), hops travelled)",
 }
 
 
@@ -63,14 +56,12 @@ class Relevance:
             return self.shows_tree and change.slot == self.tree_slot
         if self.topics is None:
             return True
-        if isinstance(change, RouteChange):
-            return Topic.ROUTES in self.topics and self.concerns(change.subscriber)
         if isinstance(change, NodeChange):
             if change.slot == change.subscriber == step.arguments.get("to"):
                 # The step's headline already says that the subscriber received the event.
                 return False
             return change.topic in {*self.topics, Topic.LOSSES} and self.concerns(change.subscriber)
-        return not isinstance(change, DrawnChange)  # keep the fields that a user has added
+        return True  # keep the fields that a user has added
 
     def concerns(self, subscriber: str) -> bool:
         return not subscriber or self.subscriber in (None, subscriber)
@@ -87,28 +78,18 @@ def cited(headline: str, citation: str) -> list[str]:
     return [*rows, last + citation.rjust(end - len(last))]
 
 
-def message_notation(steps: Iterable[TraceStep]) -> Iterator[str]:
-    """Yield a line of legend for each kind of message in these steps that needs one."""
-    messages = (unwrapped(step.message) for step in steps if step.message is not None)
-    # The older protocols' MIG has no numbers.
-    kinds = {type(each) for each in messages if not isinstance(each, Mig) or each.t}
-    yield from (text for kind, text in MESSAGE_NOTATION.items() if kind in kinds)
-
-
 def brief_conclusion(
     trace: Trace, config: ScenarioConfig, clip: Callable[[str], str] | None
 ) -> list[str]:
-    """Return the last lines of a short trace, which explain the violation.
+    """Return the last line of a trace, which explains the violation.
 
-    For a property without an entry in EXPLAINERS, they show the violation's raw values.
+    For a property without an entry in EXPLAINERS, return lines with the violation's raw values.
     """
     if trace.violation is None or trace.property not in EXPLAINERS:
         return conclusion(trace, clip)
     presenter = trace.system.presenter
     sentence, detail, _ = explain_violation(trace, presenter.messages(trace), config)
     line = f"   {trace.outcome}: {sentence} {detail}".rstrip()
-    lines = [clip(line) if clip else line]
     if trace.property == "no-routing-loop" and not is_loop(trace):
-        lines.append(f"{INDENT}this is a dead end, which the property forbids too")
-    recurrence = presenter.recurrence(trace)
-    return [*lines, INDENT + recurrence] if recurrence else lines
+        line += " This is a dead end, which the property forbids too."
+    return [clip(line) if clip else line]

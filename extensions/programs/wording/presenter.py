@@ -32,7 +32,12 @@ from roamcheck.checker.counterexamples.traces.connection_names import Connection
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.printing import UNFOLDING, Fold, note_lines
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
-from roamcheck.checker.counterexamples.wording.changes import NodeWording, SlotChange, SourceLine
+from roamcheck.checker.counterexamples.wording.changes import (
+    NodeWording,
+    SlotChange,
+    SourceLine,
+    sending,
+)
 from roamcheck.checker.counterexamples.wording.object_diff import diff_objects
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.text import escape_controls
@@ -567,9 +572,7 @@ def program_requests(step: TraceStep, node: str, old: Any, new: Any) -> Iterator
         if dial.segment.kind == "connect":
             return SlotChange(node, f"begins to dial {dial.other}:{dial.segment.target}")
         text = step.presenter.format_message(dial.segment)
-        return SlotChange(
-            f"{node}→{dial.other}", f"+ {text}", sent=(node, dial.other, dial.segment)
-        )
+        return replace(sending(node, dial.other, text), sent=(node, dial.other, dial.segment))
 
     # A request is old only if its text matches too, since a new connection may reuse an old number.
     earlier = [(dial, change(dial, step.names_before)) for dial in was]

@@ -42,7 +42,7 @@ def test_interactive_replay_next_and_previous_traverse_the_whole_trace() -> None
 def test_interactive_replay_go_command_jumps_to_a_step_and_rejects_bad_numbers() -> None:
     session = Session(SYSTEM, lasso())
     assert session.execute("g 3").startswith(
-        "   3  b4 receives BMIG(C=[(s1, 1, 2)], O=[], h=0) from b3"
+        "   3  b4 receives news of a broker's move (BMIG) from b3"
     )
     assert session.execute("g 0") == "initial state"
     assert session.execute("g 10") == "the trace has only 9 steps"
@@ -56,7 +56,7 @@ def test_interactive_replay_state_command_prints_a_broker_client_or_channel() ->
     session = Session(SYSTEM, lasso())
     session.execute("g 2")
     assert session.execute("s b4").splitlines()[0] == "b4"
-    assert "R = {(f1, s1, s1)}" in session.execute("state b4")
+    assert "routes: f1 of s1 via s1" in session.execute("state b4")
     assert "attached to b4" in session.execute("s s1")
     assert session.execute("s b3→b4").splitlines() == [
         "b3→b4",
@@ -137,7 +137,7 @@ def test_interactive_replay_reads_piped_input_to_the_end(trace_file: Path, typed
     code, out, err = run_replay(trace_file, "--interactive", typed=typed)
     assert (code, err) == (0, "")
     if b"\xff" not in typed:
-        assert "b4 migrates to b1" in out
+        assert "b4 migrates from b3 to b1" in out
         assert "deliver(b4, b1) can fire" in out
 
 

@@ -36,7 +36,8 @@ def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     trace = "kept/cafe.once.jsonl"
     again = run("replay", trace, "--model", CAFE, cwd=tmp_path)
     assert (again.returncode, again.stdout.splitlines()[0]) == (0, "cafe")
-    assert "once, 5 steps, recorded by tabled; every step has been replayed" in again.stdout
+    assert "once is violated, 5 steps" in again.stdout
+    assert again.stdout.splitlines()[-1].startswith("once is violated: ")
     assert "once is violated" in again.stdout
     changed = Path(CAFE).read_text(encoding="utf-8").replace("kept=()), [", "kept=self.kept), [")
     (tmp_path / "cafe.py").write_text(changed, encoding="utf-8")

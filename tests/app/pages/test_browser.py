@@ -93,7 +93,7 @@ def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: st
     tab.locator('.heads [data-node="b4"]').click()
     assert tab.locator("#more h2").inner_text() == "b4 after step 6"
     assert tab.locator("#more ins").count() > 0
-    tab.locator(".wide text", has_text="PUB e1 returned").click()
+    tab.locator(".wide text", has_text="event e1 returned").click()
     assert "was returned" in tab.locator("#more").inner_text()
     tab.locator('#more button[data-step="5"]').click()
     assert tab.locator("#where").inner_text() == "5 of 6"
@@ -183,10 +183,10 @@ def test_clicking_successor_steps_in_the_explorer_reaches_a_violation(
     for step in (
         "b4 moves to b1",
         "p1 publishes e1",
-        "b1 receives PUB e1",
-        "b1 receives BMIG s1",
+        "b1 receives event e1",
+        "b1 receives news of a broker's move",
         "b3 moves to b4",
-        "b4 receives BMIG s1",
+        "b4 receives news of a broker's move",
     ):
         assert tab.locator("h1.bad").count() == 0
         with tab.expect_navigation():
@@ -205,7 +205,7 @@ def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, serve
     tab.locator("input[name=where]").fill('"e1" in s1.received')
     with tab.expect_navigation():
         tab.keyboard.press("Enter")
-    assert "s1 receives e1" in tab.locator("#now").inner_text()
+    assert "s1 accepts e1" in tab.locator("#now").inner_text()
     tab.locator("input[name=where]").fill("len(s1.received) > 1")
     with tab.expect_navigation():
         tab.keyboard.press("Enter")

@@ -111,7 +111,7 @@ def pasted(tmp_path, test, *options):
 def test_a_model_that_a_command_can_load_is_replayed_by_roamcheck(tmp_path, test):
     result = pasted(tmp_path, test)
     assert result.returncode == 0, result.stderr
-    assert "every step has been replayed" in " ".join(result.stdout.split())
+    assert re.search(r", \d+ steps?\b", " ".join(result.stdout.split()))
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,7 @@ def test_validation_accepts_node_logs_without_a_global_order(logs: Write, tmp_pa
     assert "b3 migrates to b2" in output
     command = [sys.executable, "-m", "roamcheck", "replay", str(trace)]
     replayed = subprocess.run(command, capture_output=True, text=True, timeout=60)
-    assert (replayed.returncode, "12 steps, recorded by log" in replayed.stdout) == (0, True)
+    assert (replayed.returncode, ", 12 steps" in replayed.stdout) == (0, True)
 
 
 def test_log_line_that_contradicts_the_model_is_reported_with_the_expected_sends(

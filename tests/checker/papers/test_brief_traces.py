@@ -44,7 +44,8 @@ def test_the_text_has_every_step_its_algorithm_and_the_pages_critical_step(path)
         assert all(lines.algorithm in part for lines in executed_lines(step)[:1])
     if trace.violation is not None:
         assert f"{trace.outcome}: {violation_line(trace)}" in parts[-1]
-        assert str(trace).endswith("\n".join(conclusion(trace)))
+        assert str(trace).splitlines()[-1] == text.splitlines()[-1]
+        assert trace.text(is_verbose=True).endswith("\n".join(conclusion(trace)))
     for number in re.findall(r"(?m)^◆ *(\d+)", text):
         assert int(number) == view_of(trace).marked_row
 
@@ -56,8 +57,8 @@ def test_a_lost_event_shows_routes_and_leaves_timestamps_to_verbose(monkeypatch)
     assert rows(text.splitlines()) <= 28
     assert "b2's route to s1: b1 → b3" in text
     assert "\n◆ 10  " in text
-    assert "T(s1)" not in text
-    assert "T(s1) (1, 3) → (2, 3)" in trace.text(is_verbose=True)
+    assert "timestamp" not in text
+    assert "b2 records timestamp 2 and hop count 3 for s1" in trace.text(is_verbose=True)
     assert trace.places() == []
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from dataclasses import fields
 from pathlib import Path
 
 import itf_py
@@ -12,12 +13,15 @@ import pytest
 from roamcheck import check, load, replay
 from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.checker.counterexamples.presenter import export
+from roamcheck.checker.counterexamples.traces.conclusion import violation_line
 from roamcheck.checker.papers.config import KNOWN_READINGS
+from roamcheck.checker.papers.presenter.changes import message_text
 from roamcheck.checker.papers.presenter.trace import executed_lines
 from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.model.papers.scenario import parse_scenario
-from roamcheck.spec.messages import UNKNOWN
+from roamcheck.spec.messages import KINDS, UNKNOWN, Earlier, Got
 from roamcheck.spec.protocols import PROTOCOLS
+from support.commands import roamcheck
 
 TRACES = Path(__file__).parents[3] / "traces"
 
@@ -26,37 +30,43 @@ def replayed(name):
     return replay(TRACES / f"{name}.jsonl")
 
 
-def test_trace_text_shows_message_payloads_and_routing_table_changes():
-    text = str(replayed("figure-3"))
-    assert (
-        "b3 sends BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[(s1, 1, 2), (s2, 1, 3), (s4, 1,"
-        " 4), (s5, 1, 4)], h=0) to b2" in text
-    )
-    assert "b2 sends BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[], h=1) to b1" in text
-    assert "b1: R (f3, b3 → b2, s3)" in text
+def test_trace_text_words_messages_and_routes_and_leaves_fields_and_lines_to_verbose():
+    trace = replayed("figure-3")
+    plain, verbose = str(trace), trace.text(is_verbose=True)
+    for text in (plain, verbose):
+        assert "b2 sends news of a broker's move (BMIG) to b1" in text
+        assert "b1's route to s3: b3 → b2" in text
+    assert "message: BMIG(C=[(s3, 1, 1), (s6, 1, 2), (s7, 1, 2)], O=[], h=1)" in verbose
+    for lines in filter(None, map(executed_lines, trace.steps)):
+        assert f"runs {lines[0]}" in verbose
+    assert not re.search(r"BMIG\(|l\.\d", plain)
 
 
-def test_trace_steps_have_pseudocode_citations_that_the_legend_defines_once():
-    trace = replayed("figure-4")
-    _, legend, text = re.split(r"   pseudocode lines:\n|\n(?=   1  )", str(trace))
-    names = dict(line.split(maxsplit=1) for line in legend.splitlines())
-    assert len(names) == len(legend.splitlines()) == len(set(names.values()))
-    tags = re.findall(r"^ +\d+  .*   \[([^]]*)\]$", text, re.MULTILINE)
-    assert [[names[name] for name in tag.split()] for tag in tags] == [
-        [str(lines) for lines in executed_lines(step)]
-        for step in trace.steps
-        if executed_lines(step)
-    ]
-    assert tags[:3] == ["5a 2a", "6a 2a", "6b 2a"], "two paths through Algorithm 6"
-    assert "TR19" not in text
+@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.__name__)
+def test_every_bundled_message_has_plain_words(kind):
+    values = {"event": "e1", "filter": "f1", "subscriber": "s1", "message": Got("e1"), "number": 1}
+    text = message_text(kind(**{each.name: values.get(each.name, ()) for each in fields(kind)}))
+    assert not re.search(r"[A-Z]\(", text)
+    assert ("closed link" in text) == (kind is Earlier)
+
+
+@pytest.mark.parametrize("name", ["mft-pubsub.delivered", "broken-ring", "two-late-heartbeats"])
+def test_replay_soon_reaches_step_1_and_ends_with_what_went_wrong(name, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    trace = replayed(name)
+    plain = roamcheck("replay", TRACES / f"{name}.jsonl").stdout
+    assert plain[: re.search(r"(?m)^\W+1  \w", plain).start()].count("\n") <= 12
+    assert violation_line(trace) in " ".join(plain.split()[-50:])
+    verbose = roamcheck("replay", TRACES / f"{name}.jsonl", "-v").stdout
+    assert " ".join(verbose.split()).endswith(violation_line(trace))
 
 
 def test_trace_step_detail_lists_its_pseudocode_lines_in_full():
-    assert "[TR19 Alg. 5 l.1–12; Alg. 2 l.35–36]" in export.format_step(replayed("figure-4"), 3)
+    assert "runs TR19 Alg. 5 l.1–12; Alg. 2 l.35–36" in export.format_step(replayed("figure-4"), 3)
 
 
 def test_trace_of_the_journal_papers_protocol_cites_that_papers_line_numbers():
-    text = str(replayed("mft-pubsub-2023.one-next-hop"))
+    text = replayed("mft-pubsub-2023.one-next-hop").text(is_verbose=True)
     assert "WN23 Alg." in text
     assert "TR19" not in text
 
@@ -154,7 +164,7 @@ def test_interactive_replay_navigates_a_trace_and_takes_alternative_steps():
     assert f"{trace.length:>4}  " in session.execute(f"g {trace.length}")
     assert "no-routing-loop is violated" in session.execute("n")
     assert "has only" in session.execute("g 99")
-    assert session.execute("s b1").startswith("b1\n        N = ")
+    assert session.execute("s b1").startswith("b1\n        neighbours: ")
     assert "choose from" in session.execute("s nobody")
     assert "unmet guard" in session.execute("w " + str(trace.steps[0].step))
     assert "unknown command" in session.execute("jump")

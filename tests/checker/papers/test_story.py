@@ -1,14 +1,13 @@
-"""A scenario's counterexample begins with its moves and its failure, in sentences."""
+"""A scenario's counterexample ends with its moves and its failure, in sentences."""
 
 import re
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from roamcheck import check, hunt, load, replay, variant
-from roamcheck.checker.papers.presenter import story as stories
-from roamcheck.checker.papers.presenter.trace import config_of
 from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.spec.repaired import mftr_alg2_events
 
@@ -28,7 +27,10 @@ moves = [{ id = "e1", do = "publish", event = "e1" }]
 
 
 def story(trace):
-    return stories.story(trace, config_of(trace))
+    """Return the last two lines, as if the trace were long enough to have its moves summed up."""
+    with patch("roamcheck.checker.papers.presenter.trace.MAX_STEPS_WITHOUT_STORY", 0):
+        lines = str(trace).splitlines()[-2:]
+    return [line.partition(": ")[2] for line in lines if re.match(r"   (in short|\S+ is v)", line)]
 
 
 @pytest.fixture(scope="module")
@@ -36,9 +38,8 @@ def lost_event():
     return check(load("client-then-broker"), properties=["delivered"])["delivered"].trace
 
 
-def test_the_story_comes_before_the_steps(lost_event):
-    before_steps, _, _ = str(lost_event).partition("   notation:")
-    assert " ".join(before_steps.split()) == (
+def test_the_story_follows_the_steps(lost_event):
+    assert " ".join(story(lost_event)) == (
         "Subscriber s1 moves from b3 to b1 (steps 1–3). Broker b3 migrates from b1 to b2 (step 7)."
         " Publisher p3 publishes e1 at b3 (step 13). Event e1 never reaches subscriber s1."
         " In step 15, b2 gets the event from b3, and neither queues it nor sends it on."
@@ -75,7 +76,7 @@ def test_an_overflow_is_blamed_on_the_step_that_drops_the_event():
         (
             "mft-pubsub-r.no-routing-loop",
             "Subscriber s1 leaves b1 and returns (steps 1–3)."
-            " The radio loses MIG(s1, b1, 2, 0) from s1 to b1 (step 4).",
+            " The radio loses news of s1's move (MIG) from s1 to b1 (step 4).",
         ),
         (
             "late-heartbeat",

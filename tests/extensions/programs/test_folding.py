@@ -89,8 +89,8 @@ def test_rounds_that_change_data_are_not_folded():
 
 def test_a_message_is_named_twice_only_if_its_line_is_new():
     trace = natural_trace(unfinished, store=Store(), a=Talker(b"A", b"B", b"C"))
-    assert str(trace).count("a→store: + b") == 1
-    assert str(replace(trace, shows_every_step=True)).count("a→store: + b") == 3
+    assert str(trace).count("a sends b") == 1
+    assert str(replace(trace, shows_every_step=True)).count("a sends b") == 3
 
 
 def test_a_close_that_wakes_the_users_code_is_not_folded():

@@ -60,7 +60,7 @@ def test_steps_that_only_open_or_close_connections_share_a_line():
     assert trace.length == 10
     assert "   1  client dials server:7000\n   2  " in text
     assert "on connection 0\n        client: main waits for a connection" in text  # a close
-    assert text.count("client→server: + b'hi\\n'") == 2
+    assert text.count("client sends b'hi\\n' to server") == 2
 
     def second_is_silent(server):
         return not server.served

@@ -95,8 +95,8 @@ def stored():
         ("one.txt now", ["one file"]),
         ("two.txt now", ["another file"]),
         ("job.txt now", ["a job"]),
-        ("+ b'now'", ["directly"]),
-        ("+ b'cbk'", ["by a callback"]),
+        ("sends b'now'", ["directly"]),
+        ("sends b'cbk'", ["by a callback"]),
     ],
 )
 def test_an_effect_of_a_program_names_its_lines(stored, text, remarks):

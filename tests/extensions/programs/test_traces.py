@@ -423,4 +423,4 @@ def test_a_trace_replays_in_another_process(tmp_path):
             [*command, *arguments], cwd=tmp_path, env=environment, capture_output=True, text=True
         )
         assert "server = Server(bug='leak', lock=<Lock locked>)" in done.stdout
-    assert "every step has been replayed" in " ".join(done.stdout.split())
+    assert re.search(r", \d+ steps?\b", " ".join(done.stdout.split()))

@@ -112,7 +112,7 @@ def test_a_trace_shows_records_in_messages_and_queues():
     result = check(wrapping("phoenix"), params={"moves": 1, "events": 2}, properties=["in_order"])
     text = str(result["in_order"].trace)
     assert "PUB((e2:a@b1, 0))" in text
-    assert "[] → [(e1:a@b1, 0)]" in text
+    assert "from [] to [(e1:a@b1, 0)]" in text
 
 
 def test_a_shipped_model_keeps_its_variant():

@@ -139,9 +139,9 @@ def test_only_the_users_lines_are_unreached():
     assert re.findall(r"\S+ never ran", str(result)) == ["Local.on_migrate never ran"]
 
 
-def test_a_bundled_protocol_has_the_notation_of_the_papers():
+def test_a_bundled_protocol_has_the_wording_of_scenarios():
     trace = trace_of(pubsub.bundled("phoenix"), "no_loss", brokers=1, kinds="crash-volatile")
-    assert "b1: R + (a, s1, s1)" in words(trace)
+    assert "b1 adds a route: a of s1 via s1" in words(trace)
     assert moves_of(trace) == ["crash-volatile"]
 
 

@@ -110,8 +110,8 @@ def test_lasso_ends_in_the_first_state_of_its_cycle() -> None:
 def test_replayed_step_lists_every_changed_state_variable() -> None:
     replayed = replay_parsed(lasso())
     assert [str(change) for change in replayed.steps[2].changes] == [
-        "b4: R (f1, s1 → b3, s1)",
-        "b4: T(s1) (1, 1) → (1, 3)",
+        "b4's route to s1: s1 → b3",
+        "b4 changes the hop count of s1 from 1 to 3",
         "b3→b4: − BMIG(C=[(s1, 1, 2)], O=[], h=0)",
     ]
     for r in replayed.steps:

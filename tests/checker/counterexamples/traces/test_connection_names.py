@@ -79,7 +79,7 @@ def trace():
         "client: connection 1 to server opens (client calls it 0)",
         "server: connection 1 to client opens",
         "4  server receives x from client on ended connection 0",
-        "server→client: + X on connection 1",
+        "server sends X to client on connection 1",
         "5  client receives X from server on connection 1 (client calls it 0)",
     ],
 )

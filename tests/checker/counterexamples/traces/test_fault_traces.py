@@ -35,7 +35,7 @@ def trace():
         "b: connection 1 to a opens",
         "6  time advances by 3 s to t = 3 s (steps 4–6)",
         "7  b receives x from a on ended connection 0",
-        "a→b: + late on connection 1",
+        "a sends late to b on connection 1",
         "10  a one-way partition blocks messages from a to b",
         "a→b: late is held by the partition",
     ],

@@ -68,10 +68,10 @@ def trace():
     "line",
     [
         "1  a connects to b, which has yet to accept",
-        "a→b: + hi 0 on connection 0",
+        "a sends hi 0 to b on connection 0",
         "b: connection 1 to a opens (b calls it 0)",
         "3  b accepts connection 0 from a",
-        "b→a: + hi 1 on connection 0",
+        "b sends hi 1 to a on connection 0",
         "5  b receives hi 1 from a on connection 1 (b calls it 0)",
         "6  connection 0 between a and b breaks",
     ],

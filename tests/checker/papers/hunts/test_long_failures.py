@@ -60,7 +60,7 @@ def test_a_long_trace_shows_the_step_that_drops_the_event_and_is_saved_whole() -
     finding = finding_after("spill", [AWAY, *events, BACK], shrinks=False)
     text = str(finding.trace)
     assert text.count("\n") < 150
-    assert "[2a; sized.py:5–7]\n        b1: Q(s1) − [e1] + [e41], now 40 events" in text
+    assert "b1 now queues 40 events for s1: the queue loses [e1] and gains [e41]" in text
     assert "steps not shown" in text
     finding.trace.save("long.jsonl")
     whole = command("replay", "long.jsonl", "--protocol", "sized.py:spill", "--to", "steps")

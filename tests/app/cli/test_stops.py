@@ -22,7 +22,7 @@ def stop_in_the_clues(monkeypatch):
     def stop(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("roamcheck.checker.counterexamples.clues.finder.rerun_clues", stop)
+    monkeypatch.setattr("roamcheck.checker.counterexamples.clues.finder.ranked_clues", stop)
 
 
 @pytest.mark.parametrize("line", LINES)

@@ -47,7 +47,7 @@ def test_a_write_shows_only_its_own_field():
     trace = replay(TRACES / "mft-pubsub.delivered.jsonl")
     case = ScenarioInvestigation(trace, config_of(trace))
     assert case.write_text(10, "b2", (".routing",)) == "b2's route to s1: b1 → b3"
-    assert case.write_text(3, "s1", (".attached",)) == "s1: attached to b1"
+    assert case.write_text(3, "s1", (".attached",)) == "s1 is attached to b1"
 
 
 def test_the_collapsed_clues_of_a_page_escape_their_text():

@@ -17,7 +17,7 @@ from roamcheck.checker.papers.enumeration.space import DEFAULT_KINDS, KINDS
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
-from roamcheck.checker.sweeps.plans.assumptions import in_words
+from roamcheck.checker.sweeps.plans.assumptions import given_readings, in_words
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
 from roamcheck.checker.verdicts.ending import Ending, Word
@@ -198,11 +198,7 @@ def assumption_facts(verdict: SweepVerdict) -> Iterator[Fact]:
         yield Fact(
             "bounds", f"at most {plural(asked['--deviations'], 'deviation')} in an execution"
         )
-    # Each `--reading` is stored as "name=value" by the command, but as a pair by the Python API.
-    pairs = (
-        each.split("=") if isinstance(each, str) else each for each in asked.get("reading", ())
-    )
-    readings = dict(pairs)
+    readings = given_readings(asked)
     assumed = []
     for each in verdict.configurations.values():
         row = each.exploration

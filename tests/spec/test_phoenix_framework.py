@@ -106,7 +106,7 @@ def test_event_in_flight_during_reattachment_violates_the_no_replay_property(
     assert replayed.dumps() == trace.dumps()
     text = str(replayed)
     assert "s1 resumes at b1" in text
-    assert "MIG(s1, b1, no replay)" in text
+    assert "s1's move without replay (MIG)" in text
 
 
 # ---- single matching -----------------------------------------------------------------------------

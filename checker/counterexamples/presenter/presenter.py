@@ -421,7 +421,7 @@ class NodePresenter(Presenter):
         show = self.format_message if is_channel else self.show
         if spec.requester:
             return self.request_changes(step, name, old, new)
-        if is_channel and isinstance(old, tuple) and not self.is_stored:
+        if is_channel and type(old) is tuple and type(new) is tuple and not self.is_stored:
             from roamcheck.checker.counterexamples.traces.queue_changes import multiset_difference
 
             ends = LinkSlots.of(step.model).channels[slot]

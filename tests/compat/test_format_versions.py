@@ -128,8 +128,7 @@ def test_trace_replays_to_its_violation(version, options):
     result = roamcheck("replay", sample(version), *options)
     assert result.returncode == 0, result.stderr
     name = {"rests": "terminates"}.get(header["property"], header["property"])  # as users say it
-    assert f"{name}, {len(steps)} steps" in result.stdout
-    assert re.search(r", \d+ steps?\b", " ".join(result.stdout.split()))
+    assert f"{name} is violated, {len(steps)} steps" in " ".join(result.stdout.split())
 
 
 @pytest.mark.parametrize(

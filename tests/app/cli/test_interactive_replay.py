@@ -57,7 +57,7 @@ def test_interactive_replay_state_command_prints_a_broker_client_or_channel() ->
     session.execute("g 2")
     assert session.execute("s b4").splitlines()[0] == "b4"
     assert "routes: f1 of s1 via s1" in session.execute("state b4")
-    assert "attached to b4" in session.execute("s s1")
+    assert "attached to: b4" in session.execute("s s1")
     assert session.execute("s b3→b4").splitlines() == [
         "b3→b4",
         "        BMIG(C=[(s1, 1, 2)], O=[], h=0)",

@@ -35,10 +35,11 @@ def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
     assert "◆  5  s receives news from b2\n" in checked.stdout
     trace = "kept/cafe.once.jsonl"
     again = run("replay", trace, "--model", CAFE, cwd=tmp_path)
-    assert (again.returncode, again.stdout.splitlines()[0]) == (0, "cafe")
-    assert "once is violated, 5 steps" in again.stdout
+    assert (again.returncode, again.stdout.splitlines()[0]) == (
+        0,
+        "cafe: once is violated, 5 steps",
+    )
     assert again.stdout.splitlines()[-1].startswith("once is violated: ")
-    assert "once is violated" in again.stdout
     changed = Path(CAFE).read_text(encoding="utf-8").replace("kept=()), [", "kept=self.kept), [")
     (tmp_path / "cafe.py").write_text(changed, encoding="utf-8")
     assert run("replay", trace, "--model", "cafe.py", cwd=tmp_path).returncode == 4

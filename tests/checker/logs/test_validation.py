@@ -73,7 +73,7 @@ def test_validation_accepts_node_logs_without_a_global_order(logs: Write, tmp_pa
     trace = tmp_path / "run.jsonl"
     code, output = validate(logs(), "--trace", str(trace), "--tell")
     assert (code, output.splitlines()[0]) == (0, "a run of the model: 13 lines, 12 steps")
-    assert "b3 migrates to b2" in output
+    assert "b3 migrates from b1 to b2" in output
     command = [sys.executable, "-m", "roamcheck", "replay", str(trace)]
     replayed = subprocess.run(command, capture_output=True, text=True, timeout=60)
     assert (replayed.returncode, ", 12 steps" in replayed.stdout) == (0, True)

@@ -64,7 +64,7 @@ def test_a_long_trace_shows_the_step_that_drops_the_event_and_is_saved_whole() -
     assert "steps not shown" in text
     finding.trace.save("long.jsonl")
     whole = command("replay", "long.jsonl", "--protocol", "sized.py:spill", "--to", "steps")
-    assert whole.stdout.count("p1: published") == 41
+    assert whole.stdout.count("p1 sends event") == 41
 
 
 def test_an_overflow_leads_to_its_line_and_its_step(tmp_path) -> None:
@@ -75,7 +75,7 @@ def test_an_overflow_leads_to_its_line_and_its_step(tmp_path) -> None:
     cited = [line.place for line in trace.clues[0].lines]
     assert "sized.py:6" in cited
     story = " ".join(str(trace).split())
-    assert story.startswith("Subscriber s1 ")
+    assert "in short: Subscriber s1 " in story
     assert "Then come 39 more like it" in story
     trace.save("long.jsonl")
     assert f'"opensAt":{overflow},' in write_page(trace, tmp_path / "long.jsonl").read_text()
@@ -96,7 +96,7 @@ def test_an_exception_is_worded_once_and_its_step_cites_the_variant() -> None:
     result = search(protocol="sized.py:typo", brokers=2, moves=10, examples=5, first=True)
     finding = result.findings[0]
     assert finding.cause_sentence().startswith("a handler raises AttributeError ")
-    assert "[sized.py:9]" in str(finding.trace)
+    assert "  sized.py:9\n" in str(finding.trace)
     problems = {finding.name: "alas"}
     assert "[network]" in result.assertion_text(problems, is_verbose=True)
     assert "[network]" not in result.assertion_text(problems)

@@ -64,7 +64,7 @@ def test_summary_and_json_agree_with_strict_mode(command, is_vacuous):
     [
         ("model.py --set vacuous=true,false", f"passed, but {DOUBT}: vacuous=true "),
         ("model.py --set vacuous=true,false --loss 0.1", f"but 1 of those {DOUBT}"),
-        ("publisher-roams two-brokers-subscribe", f"1 of those that hold {DOUBT}"),
+        ("publisher-roams two-brokers-subscribe", f"pass, but {DOUBT} 1"),
     ],
 )
 def test_sweep_and_its_report_count_the_doubtful_passes(arguments, printed, tmp_path):

@@ -181,11 +181,11 @@ def test_clicking_successor_steps_in_the_explorer_reaches_a_violation(
 ) -> None:
     tab.goto(served)
     for step in (
-        "b4 moves to b1",
+        "b4 migrates from b3 to b1",
         "p1 publishes e1",
         "b1 receives event e1",
         "b1 receives news of a broker's move",
-        "b3 moves to b4",
+        "b3 migrates",
         "b4 receives news of a broker's move",
     ):
         assert tab.locator("h1.bad").count() == 0

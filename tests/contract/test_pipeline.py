@@ -107,7 +107,7 @@ def test_traces_saved_by_each_command_replay(kind, world, line):
     assert done.returncode == 1, done.stderr
     assert traces
     for trace in traces:
-        replayed = replay(kind, trace)
+        replayed = replay(kind, trace, "-v")
         assert (replayed.returncode, replayed.stderr) == (0, "")
         assert ("world ideal" in replayed.stdout) == (world == "ideal")
 

@@ -51,7 +51,7 @@ def describe_moves(scenario: Scenario) -> str:
     ]
     if free:
         parts.append(f"up to {', '.join(free)}")
-    label = "Moves, in any order" if len(parts) > 1 else "Moves"
+    label = "Concurrent moves" if len(parts) > 1 else "Moves"
     return f"{label}: {listed(parts, '; ') or 'none'}"
 
 

@@ -22,7 +22,7 @@ from .hunt_overview import Table
 from .kinds import HuntSummary
 
 WITH_MOVE = "runs with the move"
-HIDING = "A run ends at its first failure, so one property can hide another."
+HIDING = "A run ends at its first failure, which may fill several rows or hide another."
 
 
 def failed_properties(summary: HuntSummary) -> list[str]:

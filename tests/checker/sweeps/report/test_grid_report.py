@@ -27,7 +27,7 @@ def never_alone(b: Broker):
 protocol = variant("mft-pubsub", always=[never_alone])
 """
 KINDS = "--kinds=link-down", "--kinds=client-move", "--kinds=migrate", "--kinds=link-down,merge"
-HIDING = "one property can hide another"
+HIDING = "may fill several rows or hide another"
 
 
 def run(folder, *words):

@@ -19,6 +19,7 @@ from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobFunction, JobList, signature
 from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback, in_turns, run_batches
+from roamcheck.checker.sweeps.runners.stop_files import CONFIRM_UNTIL, EXPORT_UNTIL
 from roamcheck.checker.sweeps.seeds import seed_ranges
 from roamcheck.checker.sweeps.stores.seed_record import HYPOTHESIS, SEEDS, seed_record
 from roamcheck.checker.sweeps.stores.store import HUNT as HUNT
@@ -152,10 +153,11 @@ def run_phases(
     """Run the plan, and return whether it finished. Export its files even if it ends early."""
     try:
         is_complete = plan.run(store, on_progress, monotonic() + (seconds or inf))
-    except BaseException as cause:
-        if isinstance(cause, KeyboardInterrupt):
-            with suppress(RoamcheckError, OSError, KeyboardInterrupt):
-                plan.wind_up(store, on_progress)
+    except KeyboardInterrupt:
+        store.run_after_stop(lambda: plan.wind_up(store, on_progress), until=CONFIRM_UNTIL)
+        store.run_after_stop(lambda: plan.export(store), until=EXPORT_UNTIL)
+        raise
+    except BaseException:
         with suppress(RoamcheckError, OSError):  # the first error is the one to report
             plan.export(store)
         raise

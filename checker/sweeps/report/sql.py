@@ -13,7 +13,11 @@ from typing import Any
 
 import pyarrow as pa
 
-from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.interrupts import (
+    check_interrupt,
+    defer_interrupts,
+    is_stop_requested,
+)
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import Row
 
@@ -28,9 +32,12 @@ BOOLEAN_COLUMNS = frozenset({"searched", "promised", "complete", "bounded", "pas
 def temporary_database() -> Iterator[sqlite3.Connection]:
     """Yield a database that spills to disk. Raises FileError."""
     try:
-        with closing(sqlite3.connect("")) as database:
+        with defer_interrupts(), closing(sqlite3.connect("")) as database:
+            # Python handles no signal during a query, unless SQLite calls back.
+            database.set_progress_handler(is_stop_requested, 100_000)
             yield database
     except sqlite3.OperationalError as error:
+        check_interrupt()
         raise FileError(f"the report's temporary database failed: {error}") from None
 
 

@@ -22,7 +22,10 @@ from roamcheck.checker.support.winding_up import hurry_when
 from roamcheck.nodes.guards.barrier import uncontained
 
 POLL_SECONDS = 0.1
-MAX_WAIT_SECONDS = 20  # a dead executor leaves its marker, and SIGKILL often follows within 30 s
+# SIGKILL often follows SIGTERM within 30 s. So each step after a stop must end by a fixed time,
+# given here in seconds since the stop. `--resume` makes up for a step that was cut short.
+MAX_WAIT_SECONDS = 15  # for the markers, since a dead executor leaves its marker
+TIDY_UNTIL, CONFIRM_UNTIL, EXPORT_UNTIL, SUMMARY_UNTIL = 5, 12, 15, 19
 
 
 class StopFiles(PolledLimit):
@@ -33,12 +36,12 @@ class StopFiles(PolledLimit):
         self.is_stopped = False
         self.next_poll = 0.0
 
-    def stop_tasks(self) -> None:
+    def stop_tasks(self, stop_time: float) -> None:
         """Create the stop file, and wait for the tasks that have a marker.
 
-        The driver calls this on Ctrl-C. A second Ctrl-C ends the wait.
+        The driver calls this for a Ctrl-C that came at `stop_time`. A second Ctrl-C ends the wait.
         """
-        deadline = monotonic() + MAX_WAIT_SECONDS
+        deadline = stop_time + MAX_WAIT_SECONDS
         with suppress(OSError):  # there is no folder unless a job has begun to shrink
             self.stop_file.touch()
             while any(self.folder.glob("*.shrinking")) and monotonic() < deadline:

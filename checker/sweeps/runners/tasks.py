@@ -5,7 +5,7 @@ work, and at the end the other slots wait for it. A job's duration is not known 
 are two corrections:
 
 * The times of finished tasks determine the size of the next tasks.
-* A task that overruns stops after its current job. Its other jobs return to the queue.
+* A task that overruns keeps the rows that it has finished. Its other jobs return to the queue.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ Timings = Sequence[tuple[int, float]]  # for each batch that a task began: jobs 
 @dataclass(frozen=True, slots=True)
 class Task:
     batches: Sequence[Batch]
-    seconds: float  # no job begins after this time; infinite if all jobs must run
+    seconds: float  # the task ends soon after this time; infinite if all jobs must run
 
 
 class TaskQueue:
@@ -198,7 +198,7 @@ def run_task(task: Task, process: JobProcess, schema: pa.Schema) -> tuple[pa.Tab
             for row in process.run_all(batch):
                 rows.add(row)
                 count += 1
-                if rows.is_due() and not process.owes_finding:
+                if rows.is_due() and not process.holds_rows:
                     break
         except KeyboardInterrupt:
             if process.stop_files and process.stop_files.poll():

@@ -46,7 +46,7 @@ def test_without_spark_the_small_extra_is_named(refusal, command):
 
 
 @pytest.mark.parametrize(
-    "command", [f"{SWEEP} out.d", f"{EVALUATE} out.d", "report out.d --master local"]
+    "command", [f"{SWEEP} out.d", f"{EVALUATE} out.d", "report out.d --master yarn"]
 )
 def test_a_local_folder_is_offered_master_none(refusal, command):
     start = "roamcheck: error: pyspark is not installed: pass --master none"

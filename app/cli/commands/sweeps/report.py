@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import nullcontext
@@ -113,7 +114,7 @@ def sweep_report(
     -v adds what it fixed, more causes, violation rates, costs, failing seeds by size and the
     slowest jobs.
 
-    A folder on this machine is read without Spark, unless --master or --conf is given.
+    A folder on this machine is read without Spark, unless it is large and --master names a cluster.
 
     Exit code: 0 success, 2 bad input, 3 Spark or a measured run failed, 130 interrupted. With
     --strict, it is that of `sweep --strict`.
@@ -274,8 +275,9 @@ def can_replay(example: Row) -> bool:
 
 def needs_spark(folder: str, master: str | None, conf: Collection[str]) -> bool:
     # Arrow reads a local folder many times faster than a Spark session on the same machine.
-    is_local = isinstance(parse_location(folder), Path)
-    return master != NO_SPARK and bool(master or conf or not is_local)
+    if not isinstance(parse_location(folder), Path):
+        return master != NO_SPARK
+    return not re.fullmatch(rf"{NO_SPARK}|local(\[[\d*, ]+\])?", master) if master else bool(conf)
 
 
 def inspect_location(folder: str) -> str:
@@ -308,6 +310,7 @@ def run_queries(
     )
     from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
     from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
+    from roamcheck.checker.sweeps.stores.local_store import LocalStore
     from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
 
     with (
@@ -325,6 +328,11 @@ def run_queries(
         set_status("reading the files")
         with open_sweep(folder, session) as store:
             manifest = sweep_manifest(store)
+            is_local = isinstance(parse_location(folder), Path) and master != NO_SPARK
+            if is_local and isinstance(store, LocalStore) and not store.is_read_by_spark():
+                warn_unused(
+                    ["master", "conf"], "on this folder, which is read faster without Spark"
+                )
             if manifest["kind"] == HUNT:
                 expect_hunt_summary(store)
             with reporting_damage(store.location):

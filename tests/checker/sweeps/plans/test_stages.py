@@ -8,7 +8,7 @@ import pytest
 from roamcheck import IN_RANGE, Network, Node
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.plans.hunts import plan, results
-from roamcheck.checker.sweeps.runners import pipeline, tasks
+from roamcheck.checker.sweeps.runners import isolation, pipeline, tasks
 from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.parquet import to_table
@@ -86,6 +86,25 @@ def test_later_stages_shrink_the_same_failures_after_a_kill(tmp_path, monkeypatc
     assert rows(tmp_path) == expected
 
 
+@pytest.mark.parametrize(("refused", "shrunk"), [(None, [0, 1, 4, 8]), (7, [0, 1, 4]), (0, [])])
+def test_findings_do_not_depend_on_the_number_of_slots(refused, shrunk, tmp_path, monkeypatch):
+    monkeypatch.setattr(plan, "FIRST_STAGE", 2)
+    monkeypatch.setattr(plan, "STAGE_GROWTH", 3)
+    for module in (plan, results):
+        monkeypatch.setattr(module, "BLOCK_SEEDS", 4)
+    stages, add = plan.stages, tasks.RowBuffer.add
+
+    def add_or_refuse(buffer, row):
+        is_refused = refused is not None and row["seed"] == refused
+        add(buffer, row | {"error": "invalid", "exit_code": 2} if is_refused else row)
+
+    monkeypatch.setattr(tasks.RowBuffer, "add", add_or_refuse)
+    for slots in (1, 2, 1000):
+        monkeypatch.setattr(plan, "stages", lambda seeds, _, slots=slots: stages(seeds, slots))
+        (hunt,) = sweep(tmp_path / str(slots), *HUNT, "--set=most=0", "--seeds=10")["hunts"]
+        assert [finding["seed"] for finding in hunt["findings"]] == shrunk
+
+
 @pytest.fixture
 def time_for(monkeypatch):
     """Return a function that lets an hour pass after so many more rows."""
@@ -104,6 +123,7 @@ def time_for(monkeypatch):
     monkeypatch.setattr(tasks.RowBuffer, "add", counted)
     # Only one process stops after an exact number of rows.
     monkeypatch.setattr(pipeline, "may_fork_unasked", lambda: False)
+    monkeypatch.setattr(isolation, "begun_within", lambda _, jobs: jobs[:1])
     monkeypatch.setattr(pipeline, "monotonic", lambda: clock() + 3600 * (left <= 0))
     return allow
 

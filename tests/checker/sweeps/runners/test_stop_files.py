@@ -25,7 +25,7 @@ def shrinks(_):
 
 
 def is_stopped(driver):
-    driver.stop_tasks()
+    driver.stop_tasks(stop_files.monotonic())
     check_interrupt()
 
 
@@ -64,10 +64,10 @@ def test_a_task_returns_its_rows_up_to_the_stop(steps, attempts, may_fork, tmp_p
 def test_the_driver_waits_until_every_marker_is_gone(tmp_path, monkeypatch):
     driver, *tasks = (StopFiles(tmp_path, "run") for _ in range(3))
     monkeypatch.setattr(stop_files, "sleep", lambda _: tasks.pop().remove_marker())
-    driver.stop_tasks()
+    driver.stop_tasks(stop_files.monotonic())
     assert not [*tmp_path.iterdir()]
     for task in tasks:
         with task.in_child():
             shrinks(driver)
-    driver.stop_tasks()
+    driver.stop_tasks(stop_files.monotonic())
     assert not tasks

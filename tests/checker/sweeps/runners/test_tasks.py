@@ -59,16 +59,16 @@ def test_a_buffer_is_due_beyond_its_time_or_size(monkeypatch, clock, seconds, ro
 
 
 @pytest.mark.parametrize(
-    ("seconds", "owes_finding", "timings"),
+    ("seconds", "holds_rows", "timings"),
     [(inf, False, [(3, 3), (2, 2)]), (1.5, False, [(2, 2)]), (1.5, True, [(3, 3)])],
 )
-def test_a_task_that_overruns_stops_after_its_current_job(clock, seconds, owes_finding, timings):
+def test_a_task_that_overruns_stops_after_its_current_job(clock, seconds, holds_rows, timings):
     def run_all(batch):
         for seed in batch.seeds:
             clock.now += 1
             yield row_of(seed)
 
-    process = SimpleNamespace(run_all=run_all, owes_finding=owes_finding)
+    process = SimpleNamespace(run_all=run_all, holds_rows=holds_rows)
     table, measured = run_task(Task([searches(3), searches(2, 1)], seconds), process, BOOKKEEPING)
     assert (measured, len(table)) == (timings, sum(count for count, _ in timings))
 

@@ -53,6 +53,7 @@ FILES = {
     "sweep/8": "e5df41fe/bursts/sweep.json",
     "sweep/9": "62c91952/long/sweep.json",
     "sweep/10": "0.13.0/loss/sweep.json",
+    "sweep/11": "0.14.0/sizes/sweep.json",
     "outcomes/1": "0.6.0/deviations/jobs/part-dcd90fea-f3ea-4995-a6df-343599f9d4ec.parquet",
     "outcomes/2": "0.7.0/outcomes.parquet",
     "grid/1": "b2185363/grid/grid.json",
@@ -149,6 +150,7 @@ REPORTED = {
     "sweep/8": "the limit 65,535",
     "sweep/9": "Radio.sent still grew after 1,102 in a row",
     "sweep/10": "46.9 (0–99.6) mft-pubsub, 43.8% still stored",
+    "sweep/11": "Failing runs by nodes",
 }
 
 

@@ -8,13 +8,14 @@ from math import ceil, floor, log2
 from roamcheck.app.pages.probability_plot import coordinates
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report import hunt_overview, matrix
 from roamcheck.checker.sweeps.report.kinds import HuntSummary, MatrixSummary
 from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.schema import shown_warnings
 
 from .causes import MAX_DRAWN_CAUSES, Traces, failure_text, replay_hint
-from .hunt import BOTTOM, HEIGHT, LEFT, RIGHT, TOP, WIDTH, grid
+from .hunt import BOTTOM, HEIGHT, LEFT, RIGHT, TOP, WIDTH, grid, rates_by_cell
 from .page import combinations, document, errors, note, text_table
 
 # Okabe and Ito's colours. Curves often coincide, so each also has dashes of its own.
@@ -40,7 +41,10 @@ def render_matrix(location: str, summary: MatrixSummary, traces: Traces) -> str:
         "Assumptions": combinations(summary) + "".join(map(note, bounds)),
     }
     work = plural(len(table["cells"]), "configuration")
-    return document(location, work, summary.result, "", sections)
+    rates = ""
+    if isinstance(summary, HuntSummary) and varied(summary.hunts):
+        rates = rates_by_cell(summary)
+    return document(location, work, summary.result, rates, sections)
 
 
 def cell_grid(table: Row) -> str:

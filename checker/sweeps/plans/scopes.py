@@ -97,7 +97,6 @@ class ScopeChecker(ScopeWorker):
     def size_columns(self, index: int, scope: Scope) -> JobRow:
         return {
             "place": SCOPES,
-            "reading_values": self.systems[index].config.reading_values(include_unused=True),
             "brokers": scope.sizes.brokers,
             "subscribers": scope.sizes.subscribers,
         }

@@ -91,6 +91,10 @@ def merged_cells(cells: Sequence[Row]) -> Row:
         never = shared([each["never"] for each in covered])
         lines = covered[0]["lines"]
         hunt["coverage"] = {"lines": lines, "passed": lines - len(never), "never": never}
+    if timed := [*filter(None, (cell.get("slowest_convergence") for cell in cells))]:
+        hunt["slowest_convergence"] = max(timed, key=itemgetter("seconds"))
+        sizes = (row for cell in cells for row in cell["convergence"])
+        hunt["convergence"] = sorted(sizes, key=itemgetter("nodes"))
     failures = (kind for cell in cells for kind in cell["failures"])
     kinds = grouped(failures, itemgetter("property", "conjunct", "suspected"))
     hunt["failures"] = [added_up(each, "seeds", "leading_seeds") for each in kinds]

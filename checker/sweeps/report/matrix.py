@@ -17,6 +17,7 @@ import pyarrow as pa
 from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.results import tally
+from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
 from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry, stored_warnings
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
@@ -145,8 +146,8 @@ def summarize_matrix(store: Store, asked: Row) -> Row:
     traces = []
     for number, own in settings.items():
         totals = found[number]
-        varied = [text for text in own if text not in shared]
-        column = " ".join(varied or own) or "the default parameters"
+        differing = [text for text in own if text not in shared]
+        column = " ".join(differing or own) or "the default parameters"
         where = {"number": number, "network": totals.names["network"], "column": column}
         where["place"] = totals.names["place"]
         warnings = distinct(sorted(totals.warnings))
@@ -170,7 +171,10 @@ def summarize_matrix(store: Store, asked: Row) -> Row:
 def settings_of(names: JobRow, asked: Row) -> list[str]:
     params = sorted(names["params"].items())  # Spark does not keep the order of a map
     world = [f"world={names['world']}"] if asked["--world"] else []
-    return [*(f"{name}={value}" for name, value in params), *world]
+    entries = asked.get("configurations", ())  # only a hunt has them
+    axes = varied(entries)
+    sizes = workload_words(entries[names["number"]], axes) if axes else []
+    return [*(f"{name}={value}" for name, value in params), *world, *sizes]
 
 
 def cell_of(totals: ConfigurationTotals) -> dict[str, object]:

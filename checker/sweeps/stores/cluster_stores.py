@@ -18,7 +18,7 @@ from urllib.parse import unquote
 import pyarrow as pa
 
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.checker.sweeps.schema import IDENTITY, JOBS, VIOLATIONS, JobRow
+from roamcheck.checker.sweeps.schema import INHERITED, JOBS, VIOLATIONS, JobRow
 
 from . import frames, store
 from .parquet import table_rows
@@ -190,7 +190,7 @@ class RemoteStore(ClusterStore):
     def export_violations(self) -> None:
         """Append to the table `violations` each stored trace that the table lacks."""
         with self.translating_errors():
-            violations = self.frame().selectExpr(*IDENTITY.names, "inline(traces)")
+            violations = self.frame().selectExpr(*INHERITED, "inline(traces)")
             exported = self.table("violations", VIOLATIONS)
             # The anti join keeps the violations that are not exported yet.
             new = violations.join(exported, ["job", "property"], "anti").select(VIOLATIONS.names)

@@ -42,9 +42,10 @@ def print_rates(summary: Summary | None, ending: Ending) -> Ending:
     # With -v, the closing block would print its details between the table and the verdict.
     moved = [f for f in facts if (report.is_verbose() if f.is_detail else f.label in MOVABLE)]
     ending = ending._replace(facts=[fact for fact in facts if fact not in moved])
-    table = rate_lines(rate_table(summary))
+    is_bundled = "nodes" not in summary.asked
+    table = rate_lines(rate_table(summary), is_bundled)
     lines = ["", *outcome_lines(moved), "", *table]
-    brief = rate_lines(rate_table(summary, by_property=False))
+    brief = rate_lines(rate_table(summary, by_property=False), is_bundled)
     if height([*table, *closing_lines(ending)]) + LATER_ROWS > SCREEN_ROWS and brief != table:
         lines += ["", *brief]
     for line in lines:
@@ -52,7 +53,7 @@ def print_rates(summary: Summary | None, ending: Ending) -> Ending:
     return ending
 
 
-def rate_lines(table: Table) -> list[str]:
+def rate_lines(table: Table, is_bundled: bool) -> list[str]:
     """Return the lines of a `rate_table`, with its keys joined into one narrow column.
 
     The row for any failure is named after its group of rows, and the other rows are indented.
@@ -68,7 +69,7 @@ def rate_lines(table: Table) -> list[str]:
         if name == ANY:
             name = " ".join(words) or ANY
         else:
-            name = f"- {name if name == WITH_MOVE else failure_name(name)}"
+            name = f"- {name if name == WITH_MOVE else failure_name(name, is_bundled)}"
         rows.append([name, *row[keys + 1 :]])
     columns = [table.rows[0][0] if has_one_protocol else "protocol", *table.columns[keys + 1 :]]
     title = wrap_words(f"{table.title}:", page_width())

@@ -6,8 +6,10 @@ The real stages, `run_on_spark` and `TaskQueue` drive a first-in, first-out clus
 Its costs are measured first, on this machine. Then 16 real slots run a hunt whose seeds sleep
 instead of computing, which needs idle cores. The script fails if the model is 15 points off.
 
-The model leaves out start-up, shrinking, the final report, the network, contention for the disk,
-and the limits of Spark's scheduler. --keep writes benchmarks/results/cluster_model.json.
+The hunt finds nothing, and no task is retried. The model leaves out start-up, the network,
+contention for the disk, and the limits of Spark's scheduler. "busy" is the share of the slots' time
+that the seeds take, and "busy_with_summary" also counts the wait for the closing summary. --keep
+writes benchmarks/results/cluster_model.json.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import pickle
 import sys
 from bisect import bisect_right
 from collections import deque
@@ -23,7 +26,8 @@ from dataclasses import asdict, dataclass, replace
 from heapq import heappop, heappush
 from importlib import metadata
 from itertools import accumulate
-from math import inf
+from math import ceil, inf
+from operator import itemgetter
 from pathlib import Path
 from statistics import mean, median
 from tempfile import TemporaryDirectory
@@ -34,27 +38,31 @@ from unittest.mock import patch
 
 import numpy as np
 import pyarrow as pa
-import pyarrow.parquet as pq
 from harness import RESULTS, BenchmarkError, conditions, save_results
 
 from roamcheck.checker.cluster.actions import Action, TaskProgress
-from roamcheck.checker.sweeps.jobs import Batch, Job, JobList, signature
+from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.plans.hunts.plan import SECONDS_PER_SEED, plan_hunts, stages
+from roamcheck.checker.sweeps.plans.hunts.results import COLUMNS, merge_tallies, tally, tally_tables
+from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.plans.scenarios.jobs import Axes
-from roamcheck.checker.sweeps.plans.sweep import SweepPlan, run_sweep
+from roamcheck.checker.sweeps.plans.sweep import SweepPlan, run_phases, run_sweep
+from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, hunt_summary
 from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.runners.tasks import Task
-from roamcheck.checker.sweeps.stores import local_store
-from roamcheck.checker.sweeps.stores.local_store import MAX_DRIVER_ROWS, READING_SLOTS, LocalStore
-from roamcheck.checker.sweeps.stores.parquet import encode_table
+from roamcheck.checker.sweeps.schema import JOBS
+from roamcheck.checker.sweeps.stores.local_store import FileTotals, LocalStore
+from roamcheck.checker.sweeps.stores.parquet import encode_table, to_table
+from roamcheck.checker.sweeps.stores.store import Query
+from roamcheck.checker.verdicts.gate import Gate
 
 SAMPLE_SEEDS = 400
 REAL_SLOTS, REAL_SECONDS = 16, 25  # of sleep in each slot
 TOLERANCE = 0.15
-FOLDERS = ((5, 5000), (500, 50), (50, 5000))  # files, and rows in each
-SPARK_FOLDERS = ((2, 2), (400, 2), (2, 2500))  # one slot reads rows far more slowly than the driver
 SLOTS, SEEDS = 1000, (10**6, 10**7, 10**8)
+WAVE_FILES = ceil(SLOTS / spark_runner.WAVES_PER_CLUSTER)
+FOLDER_FILES = (2 * WAVE_FILES, 64 * WAVE_FILES)  # the driver's costs are measured at these sizes
 
 
 @dataclass(frozen=True)
@@ -65,11 +73,11 @@ class Costs:
     poll: float = 0  # for the driver to ask for a wave's progress
     task: float = 0  # of a slot
     warm_up: float = 0  # of a slot, in each stage
-    receive: float = 0  # for the driver to write a file that it was sent
-    # Reading a stage's results: once, for each file, and for each row.
-    driver_reads: Sequence[float] = (0, 0, 0)
-    # On a shared disk, Spark reads a large stage instead. This is the driver's part and the slots'.
-    spark_reads: Sequence[Sequence[float]] | None = None
+    receive: float = 0  # for the driver to take a task's totals, and to write a file that was sent
+    # The driver's work while all slots wait: once, and for each file stored so far.
+    barrier: Sequence[float] = (0, 0)  # after each stage
+    ending: Sequence[float] = (0, 0)  # after the last stage, with the export of traces
+    summary: Sequence[float] = (0, 0)
 
 
 class Wave:
@@ -92,9 +100,9 @@ class Wave:
         self.cluster.advance(self.cluster.costs.poll)
         return TaskProgress(self.done, self.total, running=len(self.receipts) - self.done)
 
-    def result(self) -> spark_runner.Receipts:
+    def result(self) -> spark_runner.WaveResult:
         self.cluster.advance(self.total * self.cluster.costs.receive)
-        return self.receipts
+        return self.receipts, {}
 
 
 class Cluster:
@@ -162,30 +170,46 @@ class Cluster:
 
     def run_stage(self, seeds: range) -> None:
         self.cold_slots = self.slots
-        files_before = self.files
         batches = JobList([Batch(Job("", 0, None, cost=SECONDS_PER_SEED), seeds)])
         with patch.multiple(
             spark_runner, Action=Wave, Event=lambda: self, prepare_wave=lambda _, tasks, *__: tasks
         ):
             spark_runner.run_on_spark(self.store, batches, None, lambda _: None)
-        files, rows = self.files - files_before, len(seeds)
-        serial = self.costs.driver_reads
-        if self.costs.spark_reads and rows > MAX_DRIVER_ROWS and self.slots >= READING_SLOTS:
-            serial, parallel = self.costs.spark_reads
-            self.now += np.dot(parallel, [1, files / self.slots, rows / self.slots])
-        self.now += np.dot(serial, [1, files, rows])
+        self.now += np.dot(self.costs.barrier, [1, self.files])
 
     def hunt(self, seeds: int) -> dict[str, float]:
-        for stage in stages(range(seeds)):
+        for stage in stages(range(seeds), self.slots):
             self.run_stage(stage)
-        busy = self.work_before(seeds) / self.slots / self.now
-        return {"seeds": seeds, "seconds": self.now, "files": self.files, "busy": busy}
+        self.now += np.dot(self.costs.ending, [1, self.files])
+        summary = np.dot(self.costs.summary, [1, self.files])
+        work = self.work_before(seeds) / self.slots
+        return {
+            "seeds": seeds,
+            "seconds": self.now,
+            "summary_seconds": summary,
+            "files": self.files,
+            "busy": work / self.now,
+            "busy_with_summary": work / (self.now + summary),
+        }
 
 
 def timed(function: Callable[..., object], *arguments: object) -> float:
     start = perf_counter()
     function(*arguments)
     return perf_counter() - start
+
+
+def cpu_timed(function: Callable[..., object], *arguments: object) -> float:
+    start = process_time()
+    function(*arguments)
+    return process_time() - start
+
+
+def expect_summary(store: LocalStore) -> list[Query]:
+    """Prepare for the closing summary, as the command does. Return the queries for the tasks."""
+    expect_hunt_summary(store, is_brief=True)
+    store.expect(tally_tables, COLUMNS, merge_tallies)
+    return [store.span_query, *store.totals]
 
 
 def hunt_plan(seeds: int) -> SweepPlan:
@@ -200,13 +224,14 @@ def measure_tasks(store: LocalStore) -> Costs:
     plan = hunt_plan(1)
     plan.prepare(store, resume=False)
     tasks = [Task([Batch(job, range(1)) for job in plan.jobs], inf)]
+    queries = expect_summary(store)
     waves, polls, overheads, runs = [], [], [], []
     for attempt in range(12):
         start = perf_counter()
-        wave = spark_runner.prepare_wave(store, tasks, plan.execute, str(attempt // 2))
+        wave = spark_runner.prepare_wave(store, tasks, plan.execute, str(attempt // 2), queries)
         action = Action(store.session, wave)
         waves.append(perf_counter() - start)
-        ((_, seconds),) = action.result()[0][0]
+        ((_, seconds),) = action.result()[0][0][0]
         overheads.append(perf_counter() - start - waves[-1] - seconds)
         runs.append(seconds)
         polls.append(timed(action.progress))
@@ -214,51 +239,60 @@ def measure_tasks(store: LocalStore) -> Costs:
     return Costs(wave=median(waves), poll=median(polls), task=median(overheads), warm_up=warm_up)
 
 
-def write_folder(folder: Path, sample: pa.Table, files: int, rows: int) -> float:
-    """Store a finished hunt that repeats the sample. Return the seconds to write a file."""
+def measure_folder(folder: Path, sample: pa.Table, files: int, is_shared: bool) -> list[float]:
+    """Return the driver's CPU seconds for a hunt whose files each repeat the sample.
+
+    They are those of receiving all files, of a barrier, of the ending and of the summary.
+    """
     store = LocalStore(folder)
-    plan = hunt_plan(files * rows)
+    plan = hunt_plan(files * len(sample))
     plan.prepare(store, resume=False)
-    (job,) = plan.jobs
-    table = sample.take(np.arange(rows) % len(sample))
-    times = []
-    for first in range(0, files * rows, rows):
-        seeds = range(first, first + rows)
-        # A resumed sweep refuses rows whose keys are not those of its own seeds.
-        columns = {"seed": [*seeds], "job": [signature(job.key, seed) for seed in seeds]}
-        for field in map(table.schema.field, columns):
-            values = pa.array(columns[field.name], field.type)
-            table = table.set_column(table.schema.get_field_index(field.name), field, values)
-        times.append(timed(store.add_file, encode_table(table)))
-    return median(times)
+    queries = expect_summary(store)
+    totals = FileTotals.of(sample, queries)
+    (span,), *others = totals.results
+    content = encode_table(sample)
+
+    def task_output(index: int) -> SimpleNamespace:
+        seeds = range(index * len(sample), (index + 1) * len(sample))
+        own = totals._replace(results=[[span._replace(seeds=seeds)], *others])
+        name = store.add_file(content).name if is_shared else None
+        receipt = json.dumps([index, [[[len(seeds), 1.0]], None, False, None]])
+        return SimpleNamespace(
+            name=name, content=content, totals=pickle.dumps(own), receipt=receipt
+        )
+
+    def receive(outputs: list[SimpleNamespace]) -> None:
+        _, received = spark_runner.receive_files(store, SimpleNamespace(collect=lambda: outputs))
+        store.accept_totals(queries, received)
+
+    def barrier() -> None:
+        store.stored()
+        store.tidy()
+        tally(store)
+        store.stored()
+
+    def summary() -> None:
+        judge_hunts(store, Gate())
+        (hunt,) = hunt_summary(store, lambda _: None, is_brief=True).hunts
+        if hunt["seeds"] != files * len(sample):
+            raise BenchmarkError(f"the summary counts {hunt['seeds']:,} seeds")
+
+    waves = (range(first, first + WAVE_FILES) for first in range(0, files, WAVE_FILES))
+    return [
+        sum(cpu_timed(receive, [*map(task_output, wave)]) for wave in waves),
+        cpu_timed(barrier),
+        cpu_timed(run_phases, plan, store, lambda _: None),
+        cpu_timed(summary),
+    ]
 
 
-def measure_reads(
-    scratch: Path, shapes: Sequence[tuple[int, int]], session: Any
-) -> list[list[float]]:
-    """Return the driver's and Spark's costs of reading, by resuming finished hunts."""
-
-    class TimedStore(LocalStore):
-        spark_seconds = 0.0
-
-        def run(self, action: Callable[[], Any]) -> Any:
-            start = perf_counter()
-            result = super().run(action)
-            self.spark_seconds += perf_counter() - start
-            return result
-
-    def resume(shape: tuple[int, int]) -> tuple[float, float]:
-        store = TimedStore(scratch / str(shape), session)
-        cpu_before = process_time()
-        seconds = timed(run_sweep, hunt_plan(shape[0] * shape[1]), store, True)
-        print(f"read {shape[0]} files of {shape[1]} rows in {seconds:.1f} s", file=sys.stderr)
-        if session is None:
-            return process_time() - cpu_before, 0
-        return seconds - store.spark_seconds, store.spark_seconds
-
-    resume(shapes[0])  # loads modules and classes
-    sizes = [(1, files, files * rows) for files, rows in shapes]
-    return np.linalg.solve(sizes, [*map(resume, shapes)]).clip(0).T.tolist()
+def measure_driver(scratch: Path, sample: pa.Table, is_shared: bool) -> dict[str, Any]:
+    """Return the `Costs` that depend on the number of files."""
+    sizes = (WAVE_FILES, *FOLDER_FILES)  # the first only loads modules
+    _, *seconds = (measure_folder(scratch / str(n), sample, n, is_shared) for n in sizes)
+    lines = np.linalg.solve([(1, files) for files in FOLDER_FILES], seconds).clip(0).T.tolist()
+    (_, receive), barrier, ending, summary = lines
+    return {"receive": receive, "barrier": barrier, "ending": ending, "summary": summary}
 
 
 def validate(store: LocalStore, sample: pa.Table, costs: Costs) -> dict[str, Any]:
@@ -274,6 +308,8 @@ def validate(store: LocalStore, sample: pa.Table, costs: Costs) -> dict[str, Any
     model = Cluster(REAL_SLOTS, times, costs)
     # The model leaves out start-up, so a short hunt first starts the workers.
     rehearsal = LocalStore(store.path.with_name("rehearsal"), store.session)
+    expect_summary(rehearsal)
+    expect_summary(store)
     run_sweep(replace(hunt_plan(seeds // 6), execute=execute), rehearsal)
     load = os.getloadavg()[0]
     seconds = timed(run_sweep, replace(hunt_plan(seeds), execute=execute), store)
@@ -289,22 +325,16 @@ def validate(store: LocalStore, sample: pa.Table, costs: Costs) -> dict[str, Any
 def measure(scratch: Path) -> dict[str, Any]:
     results = conditions(PySpark=metadata.version("pyspark"))
     run_sweep(hunt_plan(SAMPLE_SEEDS), LocalStore(scratch / "sample"))
-    sample = pq.read_table(scratch / "sample" / "jobs").sort_by("seed")
+    rows = (row for row in LocalStore(scratch / "sample").rows() if row["seed"] is not None)
+    sample = to_table(sorted(rows, key=itemgetter("seed")), JOBS)
     times = sample["seconds"].to_pylist()
-    shapes = FOLDERS + SPARK_FOLDERS
-    receive = max(write_folder(scratch / str(shape), sample, *shape) for shape in shapes)
-    driver_reads, _ = measure_reads(scratch, FOLDERS, None)
-    with (
-        sweep_session("local[1]") as session,
-        patch.multiple(local_store, MAX_DRIVER_ROWS=0, READING_SLOTS=0),
-    ):
+    with sweep_session("local[1]") as session:
         tasks = measure_tasks(LocalStore(scratch / "tasks", session))
-        spark_reads = measure_reads(scratch, SPARK_FOLDERS, session)
-    spark_reads[0][2] = 0  # no row passes the driver, so this is noise
-    shared = replace(tasks, driver_reads=driver_reads, spark_reads=spark_reads)
+    shared = replace(tasks, **measure_driver(scratch / "shared", sample, is_shared=True))
+    unshared = replace(tasks, **measure_driver(scratch / "unshared", sample, is_shared=False))
+    print(f"shared: {shared}\nunshared: {unshared}", file=sys.stderr)
     with sweep_session(f"local[{REAL_SLOTS}]") as session:
         results["validation"] = validate(LocalStore(scratch / "real", session), sample, shared)
-    unshared = replace(shared, receive=receive, spark_reads=None)
     for name, costs in ("shared", shared), ("unshared", unshared):
         hunts = [Cluster(SLOTS, times, costs).hunt(seeds) for seeds in SEEDS]
         results[name] = {"costs": asdict(costs), "hunts": hunts}

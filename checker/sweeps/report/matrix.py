@@ -132,12 +132,19 @@ def gather(tables: Iterable[pa.Table]) -> dict[int, ConfigurationTotals]:
     return found
 
 
-def summarize_matrix(store: Store, asked: Row) -> Row:
-    """Return the table of models. Its "traces" have the keys needed to save and draw them."""
+def merge_gathered(
+    parts: Iterable[dict[int, ConfigurationTotals]],
+) -> dict[int, ConfigurationTotals]:
     found: dict[int, ConfigurationTotals] = defaultdict(ConfigurationTotals)
-    for part in store.summarize(gather, COLUMNS):
+    for part in parts:
         for number, totals in part.items():
             found[number].merge(totals)
+    return found
+
+
+def summarize_matrix(store: Store, asked: Row) -> Row:
+    """Return the table of models. Its "traces" have the keys needed to save and draw them."""
+    found = merge_gathered(store.summarize(gather, COLUMNS))
     settings = {number: settings_of(found[number].names, asked) for number in sorted(found)}
     counts = Counter(text for own in settings.values() for text in own)
     shared = [text for text, count in counts.items() if count == len(found)]

@@ -100,12 +100,28 @@ def bounded_tables(layout: Layout, tables: Iterable[pa.Table]) -> list[tuple[str
         stored = {field.name: field for field in table.schema if field.name == "lines"}
         own = [stored.get(field.name, field) for field in schema]
         jobs = conform(table, pa.schema(own))
-        parts.append(("jobs", notable(jobs.select(layout.columns))))
+        is_listed = pc.or_(jobs["seed"].is_null(), jobs["error"].is_valid())
+        parts.append(("jobs", notable(jobs.select(layout.columns).filter(is_listed))))
         derived = with_derived_columns(jobs)
         for name, tally in layout.tallies.items():
             rows = derived[:0] if name == "convergence" else derived
             parts.append((name, added_up(expanded(rows, tally), tally)))
-    return [(name, pickle.dumps(part)) for name, part in parts]
+    # Empty tables cost the driver time. Only the result for no rows has them, for their columns.
+    has_rows = any(len(part) for _, part in parts)
+    return [(name, pickle.dumps(part)) for name, part in parts if len(part) or not has_rows]
+
+
+def merge_tables(results: Iterable[list[tuple[str, bytes]]]) -> list[tuple[str, bytes]]:
+    """Join several results of `bounded_tables`, so that each table has one part."""
+    parts: dict[str, list[pa.Table]] = {}
+    for name, part in chain.from_iterable(results):
+        parts.setdefault(name, []).append(pickle.loads(part))
+    merged = []
+    for name, tables in parts.items():
+        rows = pa.concat_tables(tables).combine_chunks()
+        rows = notable(rows) if name == "jobs" else added_up(rows, HUNT_LAYOUT.tallies[name])
+        merged.append((name, pickle.dumps(rows)))
+    return merged
 
 
 def hunt_tables(

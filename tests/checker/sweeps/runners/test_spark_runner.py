@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import signal
@@ -22,14 +23,16 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.sweeps.jobs import PROVISIONAL
 from roamcheck.checker.sweeps.plans import results
+from roamcheck.checker.sweeps.plans.hunts import plan as hunt_plan
 from roamcheck.checker.sweeps.plans.sweep import run_sweep
 from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
-from roamcheck.checker.sweeps.stores import local_store
+from roamcheck.checker.sweeps.stores import local_store, parquet
 from roamcheck.checker.sweeps.stores.sharing import FolderMark
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from support import programs
 from support.commands import roamcheck
+from support.guide_queries import queried_shares, reported_shares
 from support.reports import report_json
 from support.sweeps import (
     DEADLY,
@@ -100,7 +103,8 @@ def sweep_both_ways(session, tmp_path, monkeypatch):
         # By default, the driver reads so few rows by itself, even if it has a session.
         monkeypatch.setattr(local_store, "MAX_DRIVER_ROWS", 0)
         monkeypatch.setattr(local_store, "READING_SLOTS", 0)
-        with expect_spark_jobs(session):
+        with expect_spark_jobs(session), monkeypatch.context() as patch:
+            patch.setattr("roamcheck.app.cli.commands.sweeps.report.needs_spark", lambda *_: True)
             report = report_json(on_spark, master="local[2]")
         assert report == report_json(on_spark, master="none")
         return report
@@ -122,6 +126,84 @@ def test_delivery_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:
     assert 0 < lossy["delivered"] < lossy["wanted"] == 30
     # Nothing is resent, and an event has one subscriber, so each lost message is one lost event.
     assert lossy["lost"] == lossy["wanted"] - lossy["delivered"]
+
+
+# A grid, since its JSON has the closing table too.
+GRID_HUNT = "sweep --brokers=3,4 --subscribers=1 --moves=6 --strategy=random --seeds=12"
+
+
+def closing_summary(folder, *options):
+    done = roamcheck(*GRID_HUNT.split(), "--out", folder, "--json=-", *options)
+    assert done.returncode == 1, done.stderr
+    return json.loads(done.stdout) | {"seconds": None, "out": None}
+
+
+@pytest.fixture
+def small_tasks(monkeypatch):
+    """Give a hunt several stages, and waves of several tasks whose totals are merged."""
+    monkeypatch.setattr(hunt_plan, "FIRST_STAGE", 4)
+    monkeypatch.setattr(hunt_plan, "SECONDS_PER_SEED", 0.5)
+    monkeypatch.setattr(spark_runner, "WAVES_PER_CLUSTER", 0.5)
+
+
+@pytest.mark.usefixtures("session", "small_tasks")
+@pytest.mark.parametrize("is_shared", [True, False])
+def test_closing_summary_comes_from_the_totals_of_tasks(is_shared, tmp_path, monkeypatch) -> None:
+    opened = []
+    real = parquet.pq.ParquetFile
+
+    def open_file(source, **options):
+        file = real(source, **options)
+        opened.append(local_store.has_traces(file.read()))
+        return file
+
+    with monkeypatch.context() as patch:
+        patch.setattr(parquet.pq, "ParquetFile", open_file)
+        patch.setattr(local_store, "MAX_DRIVER_ROWS", 0)
+        patch.setattr(LocalStore, "frame_of", None)  # Spark must not reread the files either
+        patch.setattr(LocalStore, "frame", None)
+        if not is_shared:
+            patch.setattr(LocalStore, "mark", lambda _: FolderMark(str(tmp_path), (0,)))
+        from_tasks = closing_summary(tmp_path, "--master=local[2]")
+    assert set(opened) == (set() if is_shared else {True})
+    assert stable_rows(tmp_path)["violations"]
+    assert from_tasks == closing_summary(tmp_path, "--master=none", "--resume")
+
+
+@pytest.mark.usefixtures("session", "small_tasks")
+def test_hunt_resumes_after_its_driver_has_lost_the_totals(tmp_path, monkeypatch) -> None:
+    def die(*_):
+        raise SystemExit(137)
+
+    out = tmp_path / "out"
+    with monkeypatch.context() as patch:
+        patch.setattr(LocalStore, "accept_totals", die)
+        patch.setattr(hunt_plan.HuntPlan, "export", die)
+        assert roamcheck(*GRID_HUNT.split(), "--out", out, "--master=local[2]").returncode == 137
+    assert 0 < LocalStore(out).stored().searches < 24
+    resumed = closing_summary(out, "--master=local[2]", "--resume")
+    assert resumed == closing_summary(tmp_path / "plain", "--master=none", "--workers=1")
+    assert rows_by_job(out) == rows_by_job(tmp_path / "plain")
+    report = report_json(out, master="none")
+    assert report == report_json(out, master="local[2]")
+    assert [h["rates"] for h in resumed["hunts"]] == [h["rates"] for h in report["hunts"]]
+
+
+def test_task_that_is_repeated_after_writing_its_file_counts_once(session, tmp_path) -> None:
+    def count_rows(tables):  # a task calls it after writing its file
+        from pyspark import TaskContext
+
+        if (task := TaskContext.get()) and task.attemptNumber() == 0:
+            (tmp_path / "failed").touch()
+            raise OSError("once")
+        return sum(map(len, tables))
+
+    store = LocalStore(tmp_path / "out", session)
+    store.expect(count_rows, ("job",), sum)
+    run_sweep(seeded_plan(range(8)), store)
+    assert (tmp_path / "failed").exists()
+    assert sum(store.summarize(count_rows, ("job",))) == 9
+    assert sum(map(parquet.count_rows, store.files())) == 9
 
 
 @pytest.mark.slow
@@ -275,7 +357,7 @@ def test_ctrl_c_keeps_the_row_of_a_job_that_is_shrinking(session, tmp_path) -> N
 
 def test_rows_that_spark_loses_are_an_error(session, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(LocalStore, "mark", lambda _: FolderMark(str(tmp_path), (0,)))
-    monkeypatch.setattr(LocalStore, "add_file", lambda *_: None)
+    monkeypatch.setattr(LocalStore, "add_file", lambda *_: tmp_path / "lost")
     with pytest.raises(SparkJobError, match="the results of 9 jobs did not arrive"):
         sweep_into(tmp_path, small_plan(SCENARIO), session)
 
@@ -366,3 +448,8 @@ def test_sweep_that_has_lost_its_executors_ends_and_can_be_resumed(
     assert "no Spark executor ran a task" in ended.stderr
     assert "--resume" in ended.stderr
     assert roamcheck(*command, "--resume").returncode == roamcheck("check", *SCENARIO).returncode
+
+
+def test_the_guides_query_gives_the_reports_shares(session: Any, tmp_path: Path) -> None:
+    expected = reported_shares(tmp_path / "d")
+    assert dict(queried_shares(tmp_path / "d", spark=session).collect()) == pytest.approx(expected)

@@ -196,10 +196,10 @@ def test_the_appendix_lists_counterexamples():
 
 
 def executed_lines(replay_output: str) -> set[str]:
-    """Return the papers' lines in the legend of a replay, each in the form "Alg. 6 l.28"."""
+    """Return the papers' lines that a verbose replay names, each in the form "Alg. 6 l.28"."""
     lines = set()
-    legend = re.findall(r"^ +\d+[a-z]+  \w+ (Alg\. \d+) l\.([\d–, ]+)$", replay_output, re.M)
-    for algorithm, ranges in legend:
+    rows = " ".join(re.findall(r"^ +runs (.*(?:\n {10}.*)*)", replay_output, re.M))
+    for algorithm, ranges in re.findall(r"(Alg\. \d+) l\.([\d–, ]+)", " ".join(rows.split())):
         for first, last in re.findall(r"(\d+)(?:–(\d+))?", ranges):
             lines |= {f"{algorithm} l.{n}" for n in range(int(first), int(last or first) + 1)}
     return lines
@@ -214,5 +214,5 @@ def test_a_counterexample_has_the_listed_length_and_executes_the_blamed_lines(
     command = f"check {scenario} --property {name} {world} {options} --traces . --json -"
     result = json.loads(roamcheck(*command.split(), cwd=tmp_path).stdout)["properties"][name]
     assert (result["verdict"], result["length"]) == ("violated", int(steps))
-    executed = executed_lines(roamcheck("replay", result["trace"], cwd=tmp_path).stdout)
+    executed = executed_lines(roamcheck("replay", result["trace"], "-v", cwd=tmp_path).stdout)
     assert set(re.findall(r"Alg\. \d+ l\.\d+", blamed)) <= executed

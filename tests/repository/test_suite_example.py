@@ -47,7 +47,7 @@ def test_a_copy_of_the_state_machine_fails_on_a_variant_with_a_bug(tmp_path):
     suite = copied(PROPERTIES, tmp_path)
     (suite / "mine.py").write_text(DROPS_RETURNS, encoding="utf-8")
     edit(suite / "networks.py", '"mft-pubsub-r"', '"mine.py"')
-    edit(suite / "networks.py", ", Phase.shrink", "")  # only saves time
+    edit(suite / "networks.py", ", Phase.shrink", ",")  # only saves time
     assert re.search(r"^E .*lost event", run_pytest(suite, "-xk", "long_runs"), re.MULTILINE)
 
 

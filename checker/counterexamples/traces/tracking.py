@@ -7,7 +7,7 @@ channels are compared before and after each step.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.checker.counterexamples.wording.published import message_data, message_kind
 from roamcheck.model.compiler.layout import Channel
@@ -18,7 +18,6 @@ from roamcheck.nodes.sends import DISCARDED, SENT_BACK, UNLINKED
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import is_same
 
-from .connection_names import UNNAMED, ConnectionNames
 from .fates import (
     CUT_OFF,
     DROPPED,
@@ -37,6 +36,9 @@ from .fates import (
 )
 from .links import LinkSlots, QueueKey
 from .queue_changes import multiset_difference, queue_changes, renumbered_queues
+
+if TYPE_CHECKING:
+    from .connection_names import ConnectionNames
 
 
 def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
@@ -72,10 +74,10 @@ def connection_record(message: TrackedMessage) -> dict[str, int | None]:
 
 
 def sent_message(
-    queue: QueueKey, payload: Any, step: int, names: ConnectionNames
+    queue: QueueKey, payload: Any, step: int, names: ConnectionNames | None
 ) -> TrackedMessage:
     u, v, number = queue
-    name = None if number is None else names.name(v, u, number)
+    name = None if number is None or names is None else names.name(v, u, number)
     return TrackedMessage(u, v, payload, sent_at=step, connection=number, connection_name=name)
 
 
@@ -104,7 +106,11 @@ def track_messages(
     happens in the same step, unless the channel has a slot for pending returns.
     """
     slots = LinkSlots.of(model)
-    names = ConnectionNames.initially(model, initial) if slots.live else UNNAMED
+    names = None
+    if slots.live:  # only a trace over tcp has connections to name
+        from .connection_names import ConnectionNames
+
+        names = ConnectionNames.initially(model, initial)
     messages = [
         sent_message(key, payload, 0, names)
         for key, payloads in slots.queues(initial).items()
@@ -142,7 +148,8 @@ def track_messages(
                     message.fate = CUT_OFF
                 message.ended_at = now
             for payload in added:
-                sent.append(sent_message(key, payload, now, executed.names_after))
+                names = executed.names_after if slots.live else None
+                sent.append(sent_message(key, payload, now, names))
                 # If the step queues the consumed message again, the link has duplicated it. The
                 # exception is a resend by its sender.
                 may_repeat = u != v and not is_reported(executed)

@@ -68,6 +68,21 @@ def test_more_seeds_add_to_the_choice_however_the_rows_are_split(first):
     assert longest[:6] == longer
 
 
+@pytest.mark.parametrize(
+    ("count", "slots", "lengths"),
+    [
+        (1, 1, [1]),
+        (513, 1, [512, 1]),
+        (16_384, 1, [512, 7680, 8192]),
+        (10**7, 1000, [512_000, 9_488_000]),
+    ],
+)
+def test_stages_cover_the_seeds_and_absorb_a_short_rest(count, slots, lengths):
+    stages = [*plan.stages(range(5, 5 + count), slots)]
+    assert [*map(len, stages)] == lengths
+    assert [5, *(stage.stop for stage in stages)] == [*(stage.start for stage in stages), 5 + count]
+
+
 def test_later_stages_shrink_the_same_failures_after_a_kill(tmp_path, monkeypatch):
     monkeypatch.setattr(plan, "FIRST_STAGE", 2)
     monkeypatch.setattr(plan, "STAGE_GROWTH", 3)

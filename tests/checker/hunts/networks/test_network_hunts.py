@@ -413,7 +413,7 @@ def test_a_timed_sweep_reports_convergence_and_suspicions(tmp_path):
     points = [(each["median"], each["slowest"]) for each in hunts[0]["convergence"]]
     assert points == [(median_low(each), max(each)) for each in times]
     assert f"(seed {worst['seed']}, {worst['nodes']} nodes)" in text
-    assert "0 of 6 6 of 6 informed (suspected) 0 6" in text
+    assert "0 of 6 6 of 6 informed violated (suspected) 0 6" in text
     assert "converges_within=SECONDS" in text
     assert (tmp_path / "report.html").read_text().count("convergence against nodes") == 1
 

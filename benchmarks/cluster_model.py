@@ -51,7 +51,7 @@ from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, hunt_su
 from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.runners.tasks import Task
-from roamcheck.checker.sweeps.schema import JOBS
+from roamcheck.checker.sweeps.schema import JOBS, JobRow
 from roamcheck.checker.sweeps.stores.local_store import FileTotals, LocalStore
 from roamcheck.checker.sweeps.stores.parquet import encode_table, to_table
 from roamcheck.checker.sweeps.stores.store import Query
@@ -72,6 +72,7 @@ class Costs:
     wave: float = 0  # for the driver to submit one
     poll: float = 0  # for the driver to ask for a wave's progress
     task: float = 0  # of a slot
+    row: float = 0  # of a slot, to pass on, encode and total one seed's row
     warm_up: float = 0  # of a slot, in each stage
     receive: float = 0  # for the driver to take a task's totals, and to write a file that was sent
     # The driver's work while all slots wait: once, and for each file stored so far.
@@ -111,7 +112,7 @@ class Cluster:
     def __init__(self, slots: int, seed_seconds: Sequence[float], costs: Costs) -> None:
         self.slots = self.cold_slots = slots
         self.costs = costs
-        self.sums = [0, *accumulate(seed_seconds)]
+        self.sums = [0, *accumulate(seconds + costs.row for seconds in seed_seconds)]
         self.now = 0.0
         self.files = self.rows = 0
         self.waiting: deque[tuple[Wave, int, Task]] = deque()
@@ -122,9 +123,12 @@ class Cluster:
         self.store.watch = SimpleNamespace(poll=lambda _: None)
 
     def work_before(self, seed: int) -> float:
-        """Return the seconds of all lower seeds. The measured times repeat."""
+        """Return the seconds of all lower seeds and their rows. The measured times repeat."""
         rounds, rest = divmod(seed, len(self.sums) - 1)
         return rounds * self.sums[-1] + self.sums[rest]
+
+    def seed_work(self, seeds: int) -> float:
+        return self.work_before(seeds) - seeds * self.costs.row
 
     def fill_slots(self) -> None:
         while self.waiting and len(self.running) < self.slots:
@@ -182,7 +186,7 @@ class Cluster:
             self.run_stage(stage)
         self.now += np.dot(self.costs.ending, [1, self.files])
         summary = np.dot(self.costs.summary, [1, self.files])
-        work = self.work_before(seeds) / self.slots
+        work = self.seed_work(seeds) / self.slots
         return {
             "seeds": seeds,
             "seconds": self.now,
@@ -237,6 +241,17 @@ def measure_tasks(store: LocalStore) -> Costs:
         polls.append(timed(action.progress))
     warm_up = max(0, median(runs[::2]) - median(runs[1::2]))
     return Costs(wave=median(waves), poll=median(polls), task=median(overheads), warm_up=warm_up)
+
+
+def measure_row(rows: Sequence[JobRow], queries: Sequence[Query]) -> float:
+    """Return a slot's CPU seconds for each row that it stores."""
+
+    def store_rows() -> None:
+        table = to_table([pickle.loads(pickle.dumps(row)) for row in rows], JOBS)
+        encode_table(table)
+        FileTotals.of(table, queries)
+
+    return median(cpu_timed(store_rows) for _ in range(5)) / len(rows)
 
 
 def measure_folder(folder: Path, sample: pa.Table, files: int, is_shared: bool) -> list[float]:
@@ -313,7 +328,7 @@ def validate(store: LocalStore, sample: pa.Table, costs: Costs) -> dict[str, Any
     run_sweep(replace(hunt_plan(seeds // 6), execute=execute), rehearsal)
     load = os.getloadavg()[0]
     seconds = timed(run_sweep, replace(hunt_plan(seeds), execute=execute), store)
-    busy = model.work_before(seeds) / REAL_SLOTS / seconds
+    busy = model.seed_work(seeds) / REAL_SLOTS / seconds
     return {
         "slots": REAL_SLOTS,
         "load_before_and_after": [round(load, 1), round(os.getloadavg()[0], 1)],
@@ -325,11 +340,13 @@ def validate(store: LocalStore, sample: pa.Table, costs: Costs) -> dict[str, Any
 def measure(scratch: Path) -> dict[str, Any]:
     results = conditions(PySpark=metadata.version("pyspark"))
     run_sweep(hunt_plan(SAMPLE_SEEDS), LocalStore(scratch / "sample"))
-    rows = (row for row in LocalStore(scratch / "sample").rows() if row["seed"] is not None)
-    sample = to_table(sorted(rows, key=itemgetter("seed")), JOBS)
+    store = LocalStore(scratch / "sample")
+    rows = sorted(store.rows(), key=itemgetter("seed"))
+    sample = to_table(rows, JOBS)
     times = sample["seconds"].to_pylist()
     with sweep_session("local[1]") as session:
         tasks = measure_tasks(LocalStore(scratch / "tasks", session))
+    tasks = replace(tasks, row=measure_row(rows, expect_summary(store)))
     shared = replace(tasks, **measure_driver(scratch / "shared", sample, is_shared=True))
     unshared = replace(tasks, **measure_driver(scratch / "unshared", sample, is_shared=False))
     print(f"shared: {shared}\nunshared: {unshared}", file=sys.stderr)

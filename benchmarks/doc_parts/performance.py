@@ -51,9 +51,9 @@ def cluster_model_table() -> str:
     result = load_results("cluster_model")
     check = result["validation"]
     sizes = (f"{hunt['seeds']:,} seeds" for hunt in result["shared"]["hunts"])
-    header = [f"{result['slots']:,} slots busy, modelled", *sizes]
+    header = [f"{result['slots']:,} slots busy, modelled (with closing summary)", *sizes]
     rows = [
-        [label, *(f"{hunt['busy']:.0%}" for hunt in result[key]["hunts"])]
+        [label, *map("{busy:.0%} ({busy_with_summary:.0%})".format_map, result[key]["hunts"])]
         for label, key in (("shared disk", "shared"), ("no shared disk", "unshared"))
     ]
     return (

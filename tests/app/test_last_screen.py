@@ -104,6 +104,45 @@ def test_an_idle_end_names_the_optional_step_but_no_fault(nodes, options, named)
     assert named in hint and "need not happen" in hint if named else not hint
 
 
+class Gate(Sink):
+    """Counts a knock once it is unlocked. Nothing reads its lamp."""
+
+    def __init__(self):
+        self.count = 0
+        self.is_open = self.is_lit = False
+
+    def receive(self, sender, message):
+        self.is_lit ^= message == "toggle"
+        self.is_open |= message == "unlock"
+        self.count += self.is_open and message == "knock"
+
+
+class Porter(Node):
+    def receive(self, sender, message):
+        self.send("sink", message)
+
+
+@pytest.mark.parametrize("node", ["sink", "porter"])
+@pytest.mark.parametrize(
+    ("inputs", "is_named"),
+    [(["toggle"], False), (["toggle", "knock"], False), (["toggle", "unlock", "knock"], True)],
+)
+def test_an_idle_end_names_only_a_step_that_can_affect_the_property(node, inputs, is_named):
+    may = [Inject(node, each) for each in inputs]
+    nodes = {"sink": Gate(), "porter": Porter()}
+    result = check(Network(nodes, may=may, at_most=3, eventually_always=[reached]))
+    hint = closing(repr(result)).text.partition(" hint ")[2]
+    assert "unlock" in hint if is_named else not hint
+
+
+def test_an_optional_step_is_named_if_its_effect_is_out_of_sight(monkeypatch):
+    monkeypatch.setattr("roamcheck.checker.counterexamples.traces.verdict_cause.MAX_LOOKAHEAD", 0)
+    nodes = {"sink": Sink(), "visitor": Visitor()}
+    assert (
+        "need not happen" in closing(repr(check(Network(nodes, eventually_always=[reached])))).text
+    )
+
+
 class Retrier(Node):
     def start(self):
         self.set_timer("retry")

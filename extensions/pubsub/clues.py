@@ -30,6 +30,12 @@ class EventInvestigation(Investigation):
     def keepers(self) -> Sequence[str]:
         return [*dict(self.world.parents), *(self.subject[:1] if self.subject else ())]
 
+    @cached_property
+    def other_subscribers(self) -> set[str]:
+        assert self.subject is not None
+        publisher = self.subject.event.partition("@")[2]
+        return {client.name for client in self.world.clients} - {self.subject.subscriber, publisher}
+
     def is_bookkeeping(self, path: Path) -> bool:
         return path[0].removeprefix(".") in ATTRIBUTES
 

@@ -44,7 +44,13 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
         if not isinstance(link, dict) or not link.keys() >= {"source", "target"}:
             raise ValueError(f"link {number} lacks a source or a target; write {EXAMPLE}")
         # Pop the ends, so that `keys_in` later sees only the link's own attributes.
-        ends += id_of(link.pop("source")), id_of(link.pop("target"))
+        for end in link.pop("source"), link.pop("target"):
+            if id_of(end) is None:
+                raise ValueError(
+                    f"link {number} has {show(end)} for a node; write a string, a number, or an"
+                    f" object with one of the keys {', '.join(NAME_KEYS)}"
+                )
+            ends.append(id_of(end))
 
     listed = {*names}
     linked = [*map(name_of, ends)]

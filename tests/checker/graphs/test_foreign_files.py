@@ -42,3 +42,27 @@ def test_a_refusal_names_the_cause_and_the_formats(text, cause, tmp_path):
 def test_damaged_json_is_not_taken_for_sections(tmp_path):
     with pytest.raises(UsageError, match="not valid JSON"):
         read('{"links":\n[null]\n', tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("text", "is_doubted"),
+    [
+        ("1 mill\n2 ford\n3 barn\n#\n1 2\n2 3\n", True),
+        ('a\t"old mill"\r\nb\tford\r\n # \r\na\tb\r\n', True),
+        ("# nodes\n1,mill\n2,ford\n3,barn\n# edges\n1,2\n2,3\n3,4\n", True),
+        ("1 10\n2 20\n3 30\n#\n1 2\n2 3\n", True),
+        ("#\n# site\n#\na b\nb c\n#\nc d\n#\n", False),
+        ("a b\nb c\nc d\nd a\n#\na c\n", False),
+        ("source target\n1 mill\n2 ford\n#\n1 2\n", False),
+    ],
+)
+def test_a_list_of_nodes_above_the_links_is_doubted(text, is_doubted, tmp_path):
+    guess = read(text, tmp_path).guess
+    assert ("Trivial Graph Format" in guess) if is_doubted else guess is None
+
+
+@pytest.mark.parametrize("end", ['{"address": "hub"}', "{}", '{"id": null}', "null"])
+def test_an_end_without_a_name_is_refused_with_its_link_and_the_keys(end, tmp_path):
+    links = f'{{"source": "a", "target": "b"}}, {{"source": "a", "target": {end}}}'
+    with pytest.raises(UsageError, match=r"link 2 .*id, node_id, key, name"):
+        read(f'{{"links": [{links}]}}', tmp_path)

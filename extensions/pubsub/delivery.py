@@ -109,7 +109,7 @@ class PubSubRun(ModelRun):
             self.await_quiescence(BEFORE_SCRIPT)
         self.await_quiescence(BEFORE_SCRIPT, self.pause)
         self.rate = rate
-        self.sent = self.sent_events = 0
+        self.sent = 0
         for position, step in enumerate(self.script()):
             self.perform(position, step)
             self.await_quiescence(position, self.pause)
@@ -273,7 +273,6 @@ class PubSubRun(ModelRun):
             if is_lossy and item.latest not in self.counted:
                 self.counted.add(item.latest)
                 self.sent += 1
-                self.sent_events += bool(events_in(unpack(payload(item))))
             if index:
                 if self.model.order != "any":
                     continue
@@ -323,14 +322,8 @@ def subject_of(item: Any) -> str:
     wrong guess only makes their losses less alike.
     """
     message = unpack(payload(item))
-    events = events_in(message)
-    if len(events) == 1:
-        return events.pop()
-    return KINDS.get(type(message)) or kind_of(message)
-
-
-def events_in(message: object) -> set[str]:
-    """Return the names of the events that occur in a message's `repr`."""
     with suppress(Exception):  # a model's `__repr__` may raise
-        return {*EVENT.findall(repr(message))}
-    return set()
+        events: set[str] = {*EVENT.findall(repr(message))}
+        if len(events) == 1:
+            return events.pop()
+    return KINDS.get(type(message)) or kind_of(message)

@@ -11,7 +11,7 @@ from dataclasses import fields, replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.delivery import Workload
+from roamcheck.checker.delivery import KINDS, Workload
 from roamcheck.model.network import AT_RANDOM, PROPERTY_LISTS, Network, kind_of
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.errors import UsageError
@@ -150,6 +150,8 @@ def notes_on(model: ComparableNetwork, workload: Workload, radio: str) -> Iterat
         yield "announced", "is told of each hand-over beforehand, and leaves even if not ready"
     if undeclared := [kind for kind in workload.kinds if kind not in declared_kinds(model)]:
         yield "unlisted", f"does not list {', '.join(undeclared)} in `kinds`"
+    if workload.kinds and (others := sorted(declared_kinds(model).difference(KINDS))):
+        yield "left out", f"lists {', '.join(others)} in `kinds`, which no measurement makes"
     sizes = "subscribers", "moves", "overlap", "events", "filters", "topics"
     ignored = ["brokers"] if model.stated_brokers else []
     ignored += [name for name in sizes if name not in model.unstated]

@@ -71,7 +71,8 @@ def test_the_longest_caption_has_60_words_at_most(grid, monkeypatch):
     kinds = ["client-move", "migrate", "link-down", "merge"]
     sizes = ["8 brokers", "4 subscribers", "10 moves", "20 events"]
     asked = {"configurations": entries, "rates": [0.05], "kinds": kinds, "sizes": sizes}
-    summary = DeliverySummary(grid[0], asked=grid[0].asked | asked, missing_seeds=1)
+    cells = [cell | {"kinds_made": kinds} for cell in grid[0].cells]
+    summary = DeliverySummary(grid[0], asked=grid[0].asked | asked, cells=cells, missing_seeds=1)
     caption = grid_figures.delivery_exhibit(summary).caption
     assert all(word in caption for word in ("amended", "claims", "missing", "omitted", "20 events"))
     assert len(caption.split()) <= 60

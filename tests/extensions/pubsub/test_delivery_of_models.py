@@ -112,6 +112,14 @@ def test_only_the_moves_of_all_models_are_drawn():
     assert planned.asked["kinds"] == ["client-move", "migrate"]
     assert [each["is_model"] for each in planned.asked["configurations"]] == [False, True]
     assert rows_of(planned, 1)[0]["error"] is None
+    [note] = planned.asked["left_out"]
+    assert note.startswith("link-down, merge ")
+    assert "reconnect" in note
+
+
+@pytest.mark.parametrize("options", [{"moves": 0}, {"moves": 1, "kinds": ["client-move"]}])
+def test_moves_that_the_user_leaves_out_get_no_note(options):
+    assert plan("flood", protocol="phoenix", **options).asked["left_out"] == []
 
 
 @pytest.mark.parametrize("kinds", ["client-move,link-down", "client-move,link-down,merge"])

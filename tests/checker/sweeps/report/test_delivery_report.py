@@ -40,8 +40,8 @@ protocol = pubsub.model(Broker, Subscriber, topics="a")
 """
 
 
-def measure(folder, *words):
-    command = "sweep", *words, *SIZES.split(), "--master=none", "--out=d", "--json=-"
+def measure(folder, *words, sizes=SIZES):
+    command = "sweep", *words, *sizes.split(), "--master=none", "--out=d", "--json=-"
     result = roamcheck(*command, cwd=folder)
     assert result.returncode == 0, result.stderr
     return DeliverySummary(json.loads(result.stdout))
@@ -89,13 +89,47 @@ def test_the_name_of_a_model_stays_text(summary):
     start = page.rindex("<svg")
     texts = [*ElementTree.fromstring(page[start : page.rindex("</svg>")] + "</svg>").itertext()]
     assert NAME in texts
-    assert "control messages per run" in texts
+    assert "messages per run" in texts
+
+
+def test_messages_are_split_only_without_a_model_and_the_caption_has_the_rule(summary, tmp_path):
+    alone = measure(tmp_path)
+    for record, keys in (summary, {"messages"}), (alone, {"event_messages", "control_messages"}):
+        assert all({*wording.message_keys(cell).values()} == keys for cell in record.cells)
+        caption = grid_figures.delivery_exhibit(record).caption
+        assert ("carry one event" in caption) == (record is alone)
+    assert [cell["sent_events"] for cell in summary.cells] == [None, None]
+
+
+@pytest.mark.parametrize(
+    ("options", "moves", "kinds"),
+    [
+        ("--brokers=2 --kinds=migrate", "0 moves", []),
+        ("--brokers=1 --kinds=link-down,merge", "0 moves", []),
+        ("--brokers=2 --kinds=migrate,link-down", "1–3 moves", ["link-down"]),
+        ("--brokers=2 --kinds=link-down,merge", "4 moves", ["link-down", "merge"]),
+    ],
+)
+def test_only_the_moves_that_were_made_are_reported(options, moves, kinds, tmp_path):
+    record = measure(tmp_path, *options.split(), sizes="--moves=4 --events=1 --loss=0 --seeds=6")
+    limits = " ".join(wording.limits(record))
+    for text in record.workload, limits, grid_figures.delivery_exhibit(record).caption:
+        assert f", {moves}, " in text
+    assert wording.kinds_made(record.asked, record.cells) == kinds
+    assert ("left out" in limits) == (kinds != record.asked["kinds"])
+
+
+def test_the_ending_names_the_moves_that_a_protocol_removes(tmp_path):
+    protocols = "--protocol=mft-pubsub", "--protocol=phoenix"
+    record = measure(tmp_path, *protocols, sizes="--brokers=3 --events=1 --loss=0 --seeds=1")
+    [note] = [fact for fact in wording.limits(record) if fact.label == "left out"]
+    assert all(word in note for word in ("migrate", "link-down", "phoenix"))
 
 
 def test_a_sweep_without_the_column_of_late_events_opens(tmp_path):
     (cell,) = measure(tmp_path)["cells"]
     for path in Path(tmp_path, "d", "jobs").glob("*.parquet"):
-        pq.write_table(pq.read_table(path).drop_columns("reordered"), path)
+        pq.write_table(pq.read_table(path).drop_columns(["reordered", "move_counts"]), path)
     old = DeliverySummary(json.loads(roamcheck("report", "d", "--json=-", cwd=tmp_path).stdout))
-    assert old["cells"] == [cell | {"reordered": None}]
+    assert old["cells"] == [cell | dict.fromkeys(["reordered", "moves_made", "kinds_made"])]
     assert "late" not in wording.columns(old)

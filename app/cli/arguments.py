@@ -1,24 +1,23 @@
 """Look over a command's words before click parses them, in one way for all commands.
 
 Click keeps only the last value of an option that is given twice, so that gets a warning. A
-variant's file in the place of a MODEL is rewritten as `--protocol FILE`.
+variant's file in the place of a MODEL is rewritten as `--protocol FILE`. If there are several, the
+command's `Reporter` runs each.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import pairwise
 
 import click
 
 from roamcheck.checker.loader import is_variant
 from roamcheck.checker.verdicts.gate import COMMAND_WARNINGS
-from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .terminal.streams import print_message
 
-NETWORK_OPTIONS = {"brokers", "enumerate", "generate"}  # each one stands in for a scenario
+VARIANTS = "roamcheck.variants"  # the key in click's `context.meta` of several variants' files
 
 
 def warn_if_dropped(flag: str, values: Iterable[object]) -> None:
@@ -30,27 +29,6 @@ def warn_if_dropped(flag: str, values: Iterable[object]) -> None:
         if warning not in COMMAND_WARNINGS:
             COMMAND_WARNINGS.append(warning)
             print_message(f"warning: {warning.shown}")
-
-
-def with_protocol_options(
-    command: click.Command, words: Sequence[str], variants: Sequence[str], has_networks: bool
-) -> list[str]:
-    """Return the words with each variant's file given as `--protocol FILE`, and not as a MODEL.
-
-    `has_networks` says whether the words name a scenario or a size for the variants to run on.
-    """
-    options = [each for each in command.params if isinstance(each, click.Option)]
-    value_flags = {flag for each in options if not each.is_flag for flag in each.opts}
-    kept = [
-        word
-        for previous, word in pairwise(["", *words])
-        if word not in variants or previous in value_flags
-    ]
-    if not has_networks:
-        if command.name in ("check", "search"):
-            raise UsageError(f"{variants[0]} is a variant: add --brokers 2, or a scenario")
-        kept = ["--brokers", "2-32", *kept]  # a hunt's default, which a sweep must be told
-    return [*(f"--protocol={each}" for each in variants), *kept]
 
 
 def prepared(command: click.Command, words: Sequence[str]) -> list[str]:
@@ -68,11 +46,14 @@ def prepared(command: click.Command, words: Sequence[str]) -> list[str]:
         prepared(command.commands[rest[0]], rest[1:])
     models = values.get("models")
     models = models if isinstance(models, tuple) else ()  # click has a marker for "none"
-    variants = [each for each in models if is_variant(each)]
-    if variants:
-        has_networks = len(variants) < len(models) or not NETWORK_OPTIONS.isdisjoint(values)
-        words = with_protocol_options(command, words, variants, has_networks)
-        values["protocol"] = [*variants, *values.get("protocol", ())]
+    if variants := [each for each in models if is_variant(each)]:
+        from .variants import with_protocol_options
+
+        words = with_protocol_options(command, words, variants, values)
+        if "protocol" in values:
+            values["protocol"] = [*variants, *values["protocol"]]
+        elif len(set(variants)) > 1:
+            parent.meta[VARIANTS] = [*dict.fromkeys(variants)]
     for option in single:
         if option.name in values:
             warn_if_dropped(option.opts[0], values[str(option.name)])

@@ -133,3 +133,115 @@ def test_a_hunt_of_a_scenario_finds_what_a_search_finds(run):
     hunted, searched = (json.loads(run(line).stdout)["properties"] for line in lines)
     assert hunted["delivered"]["verdict"] == "violated"
     assert hunted == searched
+
+
+def test_a_scenario_and_a_model_are_hunted_together(run):
+    done = run("hunt client-then-broker idle.py --seeds 20 --workers 1 --json -")
+    records = [*map(json.loads, done.stdout.splitlines())]
+    assert (done.returncode, len(records), "--nodes" in done.stderr) == (1, 2, False)
+    assert records[0]["properties"]["delivered"]["verdict"] == "violated"
+
+
+ENUMERATE = "check --enumerate --brokers 2 --moves 1 --kinds client-move"
+SOUND = """
+from roamcheck import variant
+from roamcheck.spec.repaired import mftr_alg2_events as events, mftr_alg3_filters as filters
+
+def on_pub(i, z, m, rules):
+    return events.on_pub(i, z, m, rules)
+
+def apply_change(i, m):
+    return filters.apply_change(i, m)
+
+protocol = variant(
+    "mft-pubsub-r", replace={events.on_pub: on_pub, filters.apply_change: apply_change}
+)
+"""
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "check client-migration-publish",
+        "check --brokers 2 --first --max-states 2000",
+        f"{ENUMERATE} --at-most 8",
+        "hunt --brokers 2-3 --regressions --first --seeds 5 --workers 1",
+        "search client-migration-publish --seeds 5",
+        "search --generate 3 --seeds 5",
+    ],
+)
+def test_each_of_several_variants_is_run(run, line):
+    Path("sound.py").write_text(SOUND)
+    done = run(f"{line} mine.py sound.py --json out.json")
+    assert (done.returncode, "repeated-option" in done.stderr) == (1, False)
+    *_, last_screen = done.stdout.split("\n\n")
+    assert last_screen.startswith("FAILED  1 of 2 models")
+    assert "sound.py" in last_screen
+    records = [*map(json.loads, Path("out.json").read_text().splitlines())]
+    assert "mine" in str(records[:2])
+    assert len(records) >= 2
+
+
+def test_variants_of_one_name_keep_their_own_traces_and_commands(run):
+    Path("other").mkdir()
+    Path("other/mine.py").write_text(VARIANT + "# a copy\n")
+    line = "check client-migration-publish mine.py other/mine.py --property delivered"
+    records = map(json.loads, run(f"{line} --json - --traces t").stdout.splitlines())
+    assert len({each["properties"]["delivered"]["trace"] for each in records}) == 2
+    advice = run(f"{ENUMERATE} --at-most 1 --property no-duplicate mine.py other/mine.py").stdout
+    assert all(f"--protocol {each}" in advice for each in ("mine.py", "other/mine.py"))
+
+
+def test_a_variant_beside_the_protocol_option_is_dropped_with_a_warning(run):
+    done = run("check client-migration mine.py --protocol mft-pubsub-r")
+    assert (done.returncode, "[repeated-option]" in done.stderr) == (0, True)
+
+
+@pytest.mark.parametrize("rest", ["client-migration --checkpoint c", "idle.py"])
+def test_what_cannot_take_several_variants_is_refused(run, rest):
+    done = run(f"check mine.py both.py:protocol {rest}")
+    assert (done.returncode, done.stdout, "--protocol" in done.stderr) == (2, "", False)
+
+
+@pytest.mark.parametrize("line", [ENUMERATE, f"sweep --generate 3 --brokers 2 --moves 1 {SWEEP}"])
+def test_a_function_that_no_scenario_has_run_is_named(run, line):
+    Path("sound.py").write_text(SOUND)
+    text = run(f"{line} sound.py --workers 1").stdout
+    assert "the variant's apply_change never ran" in text
+    assert "the variant's on_pub never ran" not in text
+
+
+@pytest.mark.parametrize(
+    ("command", "rest"),
+    [
+        ("check", "mine.py --help"),
+        ("search", "-h mine.py"),
+        ("check", "mine.py --help-all"),
+        ("hunt", "--no-such-option --help"),
+        ("sweep", "mine.py --out --help"),
+        ("replay", "a b c --help"),
+        ("scenarios show", "--no-such-option --help"),
+    ],
+)
+def test_help_wins_over_the_other_words(run, command, rest):
+    done = run(f"{command} {rest}")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.startswith(f"Usage: roamcheck {command} [")
+
+
+def test_an_unfinished_check_of_a_timed_model_advises_one_command(run):
+    Path("timed.py").write_text("""
+from roamcheck import Network, Node
+
+class Clock(Node):
+    def start(self):
+        self.timeout("beat")
+
+    def timeout(self, name):
+        self.set_timer("beat", 0.5 + ord(self.name) % 4)
+
+network = Network({name: Clock() for name in "abc"}, latency=0.1)
+""")
+    done = run("check timed.py --max-states 5")
+    assert (done.returncode, "roamcheck search" in done.stdout) == (3, False)
+    assert "roamcheck hunt timed.py" in done.stdout

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
 from random import Random
 
 from roamcheck.app import api
+from roamcheck.app.cli.commands.papers.hunt import save_scenario
 from roamcheck.app.cli.options.common import to_config
+from roamcheck.app.cli.reporter import Reporter
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import given_words
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
@@ -20,7 +21,6 @@ from roamcheck.checker.papers.provenance import found_with
 from roamcheck.checker.papers.random_scenarios import GenerationLimits, draw_scenario
 from roamcheck.checker.questions.samples import Generation
 from roamcheck.checker.support.facts import Fact, detail
-from roamcheck.checker.support.storage.files import write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
@@ -98,23 +98,25 @@ def size(scenario: Scenario) -> tuple[int, int, int]:
     return len(scenario.brokers), len(scenario.subscribers), moves
 
 
-def find_failing_scenario(
-    question: Generation, lines: report.JsonLines, folder: TraceFolder | None
-) -> tuple[Scenario, str] | None:
-    """Report and return the smallest drawn scenario that fails, with the violated property."""
+def sample_generated(
+    reporter: Reporter, sample: Callable[[Generation], ExitCode], question: Generation
+) -> ExitCode:
+    """Find the smallest drawn scenario that fails, and `sample` it for the violated property."""
     try:
-        return sample_scenarios(question, lines, folder)
+        failing = find_failing_scenario(question, reporter)
     except KeyboardInterrupt:
-        if lines.quiet:
-            raise
-        headline = "interrupted before any scenario had failed"
-        report.print_ending(Ending(Word.UNDECIDED, headline, exit_code=ExitCode.INTERRUPTED))
-        sys.exit(ExitCode.INTERRUPTED)
+        reporter.conclude(Ending(Word.UNDECIDED, "interrupted before any scenario had failed"))
+        return ExitCode.INTERRUPTED
+    if failing is None:
+        return ExitCode.UNDECIDED
+    scenario, violated = failing
+    by_swarm = replace(question, strategy="swarm", database=None, targets=True)
+    return sample(replace(by_swarm, target=scenario, properties=violated))
 
 
-def sample_scenarios(
-    question: Generation, lines: report.JsonLines, folder: TraceFolder | None
-) -> tuple[Scenario, str] | None:
+def find_failing_scenario(question: Generation, reporter: Reporter) -> tuple[Scenario, str] | None:
+    """Report and return the smallest drawn scenario that fails, with the violated property."""
+    lines = reporter.lines
     max_brokers, _ = upper_bounds(question)
     report.warn("warning: --generate is deprecated; use `roamcheck hunt` instead")
     scenarios = draw_scenarios(question)
@@ -142,7 +144,7 @@ def sample_scenarios(
                     config = to_config(scenario, question)
                     saved = replace(config.effective_scenario(), protocol=config.protocol)
                     saved = found_with(saved, config.variant, question.mutant)
-                    report_scenario(saved, name, count, lines, folder)
+                    report_scenario(saved, name, count, lines, reporter.folder)
                     return scenario, name
     bound = (
         f"{len(scenarios):,} scenarios of at most {max_brokers} brokers,"
@@ -160,8 +162,7 @@ def sample_scenarios(
         flags = given_words("protocol", "readings", "reading", "world", "mutant", "properties")
         hunt = Command.of("hunt", "--brokers", "2-32", *flags, purpose="to try larger networks")
         headline = f"nothing was found within {bound}"
-        lines.close()
-        report.print_ending(Ending(Word.UNDECIDED, headline, facts=facts, commands=[hunt]))
+        reporter.conclude(Ending(Word.UNDECIDED, headline, facts=facts, commands=[hunt]))
     return None
 
 
@@ -177,8 +178,7 @@ def report_scenario(
     lines.add({"scenario": scenario.name, "drawn": count, "breaches": violated, "generated": data})
     shown = f"\n\n{to_toml(scenario)}"
     if folder is not None:
-        path = folder.path / f"{scenario.name}.toml"
-        write_text(path, to_toml(scenario))
+        path = save_scenario(to_toml(scenario), folder.path, scenario.name)
         if not report.is_verbose():
             shown = f" {path}"
     if not lines.quiet:

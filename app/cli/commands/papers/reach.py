@@ -8,10 +8,9 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from roamcheck.app.cli.options.common import refuse, to_config
-from roamcheck.app.cli.reporter import Reporter, trace_folder
+from roamcheck.app.cli.reporter import Reporter
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import again, replay_command
-from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.papers.provenance import other_protocol
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.papers.system import ScenarioSystem
@@ -19,7 +18,7 @@ from roamcheck.checker.questions.samples import Reach
 from roamcheck.checker.support.extras import require_z3
 from roamcheck.checker.support.facts import Fact, detail
 from roamcheck.checker.support.interrupts import defer_interrupts
-from roamcheck.checker.support.storage.files import FileError, require_writable_folder
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.gate import Gate
@@ -35,15 +34,13 @@ def reach_all(question: Reach) -> None:
 
     Exit codes, by precedence: 130 interrupted, 2 bad input, 1 unreachable, 3 undecided, 0 reached.
     """
-    reporter = Reporter(question.json, None, question.tell, saves_traces=False)
-    folder = trace_folder(question.traces, reporter.lines)
     require_z3("--guide z3")
-    if folder is not None:
-        require_writable_folder(Path(folder))
+    reporter = Reporter(question.json, question.traces, question.tell)
 
-    def run(name: str, _: object) -> ExitCode:
+    def run(question: Reach) -> ExitCode:
+        name = str(question.target)
         try:
-            return reach_one(name, question, reporter, folder)
+            return reach_one(name, question, reporter)
         except FileError as error:
             return refuse(error)
         except KeyboardInterrupt:
@@ -52,10 +49,10 @@ def reach_all(question: Reach) -> None:
                 reporter.conclude(Ending(Word.UNDECIDED, f"{name}: interrupted", exit_code=code))
             return code
 
-    sys.exit(reporter.for_each(question.asked.targets, (), run))
+    sys.exit(reporter.answer_each(question, run))
 
 
-def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None) -> ExitCode:
+def reach_one(name: str, question: Reach, reporter: Reporter) -> ExitCode:
     """Search one scenario for the condition, print the result, and return the exit code.
 
     Bad input is reported and not raised, so that the other scenarios still run.
@@ -85,9 +82,9 @@ def reach_one(name: str, question: Reach, reporter: Reporter, folder: str | None
         lines.add({"scenario": None, "file": name, "error": str(error)})
         return refuse(error)
     path = None
-    if result.trace is not None and folder is not None:
+    if result.trace is not None and reporter.folder is not None:
         stem = f"{config.scenario.name}.{config.protocol_name}.reach"
-        path = TraceFolder(Path(folder)).save(result.trace, stem)
+        path = reporter.folder.save(result.trace, stem)
     lines.add(search.as_record(result, path))
     if not lines.quiet:
         # A passing check normally prints no trace, but here the trace is what the user asked for.

@@ -15,6 +15,7 @@ from time import monotonic
 from typing import TypeVar
 
 from roamcheck.checker.counterexamples.traces.deadlines import late_violations, undisturbed_after
+from roamcheck.checker.counterexamples.traces.lassos import awaited_goals
 from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.liveness.properties import LIVENESS
 from roamcheck.checker.support.interrupts import check_interrupt
@@ -69,6 +70,7 @@ class SampledRun:
             (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
         ]
         self._with_deadline = [(i, p) for i, p in self._liveness if p.deadline is not None]
+        self._awaited: dict[int, tuple[bool, ...]] = {}  # by index of a `leads_to` property
         self._undisturbed = 0.0  # microseconds since the last move or fault, for deadlines
         # A run whose initial state violates the state constraint takes no steps.
         self._is_admitted = graph.is_within(self.node)
@@ -146,6 +148,8 @@ class SampledRun:
         self.nodes.append(target)
         if is_checked:
             self._check_last_state()
+        else:
+            self._awaited.clear()  # the goals may have been met in this state
 
     def follow(self, step: int) -> bool:
         """Take the step if it is enabled, and return whether it was."""
@@ -186,6 +190,11 @@ class SampledRun:
         for index, prop in self._with_deadline:
             if late := late_violations(self.graph, prop, self._undisturbed, node):
                 self.violations.setdefault(index, (late[0], None))
+        # Evaluate the awaited goals now, so that a run that is cut short reports their exceptions.
+        for index, prop in self._liveness:
+            if prop.kind is PropertyKind.LEADS_TO:
+                before = self._awaited.get(index, ())
+                self._awaited[index] = awaited_goals(self.graph, prop, node, before)
         # Cycles are considered only once the budget of moves and faults is spent.
         if not self._liveness or not node.is_budget_spent or self.violations:
             return

@@ -30,7 +30,6 @@ from roamcheck.checker.engines.compiled.graphs.edge_arrays import EdgeArrays, ru
 from roamcheck.checker.engines.compiled.storage.arrays import Integers, Mask
 from roamcheck.checker.engines.liveness.fairness import Fairness
 from roamcheck.checker.engines.liveness.graph import PRUNED
-from roamcheck.checker.engines.liveness.properties import is_satisfiable
 from roamcheck.checker.verdicts.unreached import vacuity_warning
 from roamcheck.model.compiler.layout import Channel
 from roamcheck.model.interface import Predicate, Property, PropertyKind, StepContext, StepKind
@@ -133,7 +132,8 @@ class LossGraph:
                 text = f"{prop.name} was never evaluated: no state is quiescent"
                 yield CodedWarning(Code.NEVER_JUDGED, text, prop.name)
             elif prop.kind is PropertyKind.LEADS_TO:
-                if prop.predicates and not is_satisfiable(self.states, prop.predicates[::2]):
+                failing = (self.states.failing(p, self.states.states) for p in prop.predicates[::2])
+                if prop.predicates and all(states.all() for states in failing):
                     yield vacuity_warning(prop.name, "its premise never holds")
             elif prop.premise and not self.failing(prop.premise, self.quiescent).any():
                 yield vacuity_warning(prop.name, str(prop.vacuity_note))

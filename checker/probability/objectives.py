@@ -138,14 +138,15 @@ class Objectives:
         graph = self.graph
         recurrent = graph.terminal | self.components.states
         # Bit masks by state, with one bit per pair. `raised`: the premise holds, but the goal does
-        # not. `met`: the goal holds.
+        # not. `met`: the goal holds, or no execution awaits it there.
         raised = np.zeros(graph.size, object)
         met = np.zeros(graph.size, object)
         pairs = 0
         for premise, goal in zip(prop.predicates[::2], prop.predicates[1::2], strict=True):
-            if graph.failing([goal], recurrent).any():  # otherwise no execution can miss the goal
-                waiting = graph.failing([goal], graph.explored)
-                raised[waiting & ~graph.failing([premise], waiting)] += 1 << pairs
+            triggers = graph.explored & ~graph.failing([premise], graph.explored)
+            waiting = graph.padded(graph.states.failing_from(goal, triggers[: graph.count]))
+            if (waiting & recurrent).any():  # otherwise no execution can miss the goal
+                raised[waiting & triggers] += 1 << pairs
                 met[~waiting] += 1 << pairs
                 pairs += 1
         if not pairs:

@@ -19,7 +19,16 @@ from operator import is_
 from typing import Any
 
 from roamcheck.model.classes.packets import FrozenPacket
-from roamcheck.model.interface import Disabled, Model, PropertyKind, State, Step, fire, step_input
+from roamcheck.model.interface import (
+    Disabled,
+    Model,
+    Predicate,
+    PropertyKind,
+    State,
+    Step,
+    fire,
+    step_input,
+)
 from roamcheck.nodes.counters.ledger import Ledger, Resolution, Watched, counting
 from roamcheck.nodes.counters.number import number_at
 from roamcheck.nodes.counters.rewriting import Rewriter, parts_of
@@ -91,6 +100,17 @@ def with_sorted_channels(model: Model, state: State) -> State:
     return tuple(map(sorted_in, state, model.layout.slots))
 
 
+def raises(predicate: Predicate, state: State) -> bool:
+    """Return whether a predicate raises, as a goal of `leads_to` may while no trigger waits."""
+    try:
+        predicate.fails(tuple(state[slot] for slot in predicate.reads))
+    except (RebuildModel, MemoryError):
+        raise
+    except Exception:
+        return True
+    return False
+
+
 def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> State | None:
     """Run `steps` on the symbolic `state`, and return the result, or None if the proof fails.
 
@@ -103,7 +123,7 @@ def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> S
     ]
     duties: set[tuple[str, str]] = set()
     for step in steps:
-        for predicate in (*judged, *model.constraints):
+        for predicate in (*(p for p in judged if not raises(p, real)), *model.constraints):
             predicate.fails(tuple(state[slot] for slot in predicate.reads))
         pending = pending_duties(model, state)
         if len(pending) != len(pending_duties(model, real)):

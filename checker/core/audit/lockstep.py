@@ -314,10 +314,11 @@ class Lockstep:
         For a goal, true means reached. For a leads-to property, it means that a trigger holds but
         its response does not.
         """
-        fails = [self.memos[predicate].fails(row) for predicate in prop.predicates]
+        memos = [self.memos[predicate] for predicate in prop.predicates]
         if prop.kind is PropertyKind.LEADS_TO:  # triggers and responses alternate
-            return (False, True) in zip(fails[::2], fails[1::2], strict=True)
-        return any(fails)
+            pairs = zip(memos[::2], memos[1::2], strict=True)
+            return any(not trigger.fails(row) and goal.fails(row) for trigger, goal in pairs)
+        return any(memo.fails(row) for memo in memos)
 
     # ---- disagreements ---------------------------------------------------------------------------
 

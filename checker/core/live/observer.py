@@ -177,7 +177,8 @@ class Observer:
 
     def update_awaiting(self, name: str, state: State) -> None:
         with self.executor.lending():
-            evaluated = self.executor.direct[name].evaluated(state)
+            awaited = {number for other, number in self.awaiting if other == name}
+            evaluated = self.executor.direct[name].evaluated(state, awaited)
             for number, (trigger, response) in enumerate(evaluated):
                 if response.result:
                     self.awaiting.discard((name, number))

@@ -6,7 +6,7 @@ each choice of nodes. A call *flags* a violation, or a goal that is reached.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from itertools import product
 from typing import Any
@@ -150,10 +150,14 @@ class WatchedProperty(RunProperty):
         return None
 
     def results(
-        self, state: SparseState, changed: Collection[Part] | None
+        self,
+        state: SparseState,
+        changed: Collection[Part] | None,
+        is_wanted: Callable[[Chosen], bool] | None = None,
     ) -> Iterator[tuple[Chosen, bool | str]]:
         """Call the function wherever `changed` may affect it, and yield (chosen nodes, result).
 
+        Choices of nodes that `is_wanted` rejects are skipped.
         If the caller stops iterating early, the next use of this method repeats all calls.
         """
         reads = self.reads
@@ -167,7 +171,7 @@ class WatchedProperty(RunProperty):
         self.reads = None
         is_noted = not isinstance(self.layout, GuardedLayout) and self.analysis.identity is None
         self.reading = reads if is_noted or not self.takes_net else None
-        for chosen in choices:
+        for chosen in choices if is_wanted is None else filter(is_wanted, choices):
             if len(chosen) > 1 and has_repeats(chosen):
                 continue
             if not self.layout.merger or self.fits(state, chosen):

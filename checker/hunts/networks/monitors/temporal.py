@@ -60,13 +60,14 @@ class Obligations(RunProperty):
     def update(
         self, state: SparseState, changed: Collection[Part] | None, position: int, time: int
     ) -> None:
-        affected: list[Pair] = []
-        for side, truths, pairs in zip(self.sides, self.truths, self.pairs, strict=True):
-            for chosen, result in side.results(state, changed):
-                if truths.get(chosen) != (result is True):
-                    truths[chosen] = result is True
-                    affected += pairs.get(chosen, ())
         triggers, responses = self.truths
+        affected = self.refresh(0, self.sides[0].results(state, changed))
+        # A response is called only while it is awaited, since it may raise at other times. So its
+        # last result may be out of date when a trigger comes: treat its nodes as changed.
+        due = [pair[1] for pair in affected if triggers[pair[0]]]
+        if due and changed is not None:
+            changed = set(changed).union(*due) if self.sides[1].ranging else None
+        affected += self.refresh(1, self.sides[1].results(state, changed, self.is_awaited))
         for pair in affected:
             is_triggered = triggers.get(pair[0], False)
             self.is_triggered |= is_triggered
@@ -74,6 +75,20 @@ class Obligations(RunProperty):
                 self.open.pop(pair, None)
             elif is_triggered:
                 self.open.setdefault(pair, (position, time))
+
+    def refresh(self, side: int, results: Iterable[tuple[Chosen, bool | str]]) -> list[Pair]:
+        """Store results of the trigger (side 0) or response (1). Return the pairs that changed."""
+        affected: list[Pair] = []
+        for chosen, result in results:
+            if self.truths[side].get(chosen) != (result is True):
+                self.truths[side][chosen] = result is True
+                affected += self.pairs[side].get(chosen, ())
+        return affected
+
+    def is_awaited(self, chosen: Chosen) -> bool:
+        """Return whether a trigger of the response of these nodes holds, or is still unanswered."""
+        pairs = self.pairs[1].get(chosen, ())
+        return any(pair in self.open or self.truths[0].get(pair[0]) for pair in pairs)
 
     def oldest(self) -> tuple[int, int]:
         return next(iter(self.open.values()))

@@ -197,6 +197,11 @@ def test_a_cycle_with_rising_numbers_replays(options, tmp_path):
     assert replay(tmp_path / "duel.jsonl", duel(**options)).has_rising_numbers
 
 
+def test_a_goal_that_raises_before_its_trigger_hides_no_cycle_with_rising_numbers():
+    net = replace(duel(), leads_to=[(lambda a: "won" in a.bids, lambda a: a.bids["won"] > 0)])
+    assert check(net, max_states=2000)["rests"].trace.has_rising_numbers
+
+
 def test_a_cycle_that_ends_at_a_high_number_is_no_counterexample():
     def is_low(a):
         return a.bids.get("own", 0) < LATE

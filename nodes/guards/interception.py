@@ -22,6 +22,7 @@ from types import FrameType, FunctionType
 from typing import Any
 
 from roamcheck import native
+from roamcheck.nodes.errors import require_ctypes
 
 if native.is_built():
     from roamcheck.native import extension
@@ -47,6 +48,7 @@ LOAD_EXTENSION = "_imp.exec_dynamic"
 
 def listen_to_events(events: Mapping[str, object], listener: Listener) -> None:
     """Pass these audit events to `listener`. Python cannot remove such a hook."""
+    require_ctypes()  # every check of user code passes here
 
     def notify(event: str, *arguments: object) -> None:
         listener(event, sys._getframe().f_back, arguments)

@@ -168,7 +168,7 @@ def network():
 @every_kind
 def test_sets_are_ordinary_after_a_check(kind, write):
     check(write(kind, "assert next(iter(GLOBAL)) == 'a'"))
-    assert all(slot.value == original for slot, original, _ in set_slots.SLOTS)
+    assert all(slot.value == original for slot, original, _ in set_slots.iteration_slots())
 
 
 def command(*arguments, seed, folder):

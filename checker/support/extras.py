@@ -14,7 +14,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from roamcheck.nodes.errors import EngineSetupError
+from roamcheck.nodes.errors import EngineSetupError, require_ctypes
 
 from .windows import program_command
 
@@ -30,6 +30,7 @@ def require_z3(feature: str) -> None:
     """Raise EngineSetupError, with installation instructions, if Z3 is missing."""
     if find_spec("z3") is None:
         raise EngineSetupError(f"{feature} needs Z3; install it: {install_hint('guides')}")
+    require_ctypes(f"for {feature}, since that uses Z3")
 
 
 def install_hint(extra: Extra) -> str:

@@ -26,10 +26,7 @@ These terms are used throughout:
 * A *durable* attribute survives a crash.
 """
 
-from roamcheck.nodes.errors import require_ctypes
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES
-
-require_ctypes()
 
 # The I/O barrier, the watchdog and the hiding of output use these module names to recognize the
 # code under test.

@@ -108,6 +108,14 @@ def test_the_commands_find_and_replay_a_papers_failure_without_ctypes(tmp_path, 
     assert replayed.returncode == 0, replayed.stdout + replayed.stderr
 
 
+def test_a_sweep_of_a_papers_protocol_needs_no_ctypes(tmp_path):
+    pytest.importorskip("pyarrow")
+    command = "sweep --brokers 3 --seeds 4 --master none --workers 1 --out runs.d"
+    done = run(tmp_path, NO_CTYPES + NO_SURGERY + COMMAND, *command.split())
+    assert "FAILED" in done.stdout, done.stdout + done.stderr
+    assert done.returncode != 99, done.stdout
+
+
 def test_pytest_checks_a_papers_protocol_without_ctypes(tmp_path):
     (tmp_path / "test_it.py").write_text(f"def test_it():\n    exec({PAPERS!r}, {{}})")
     done = run(tmp_path, NO_CTYPES + NO_SURGERY + "import pytest\nsys.exit(pytest.main([]))")

@@ -28,6 +28,8 @@ FILE_LAYERS = ("_pyio", "roamcheck.programs.disk.files", "tempfile")
 STEP_MODULE = "roamcheck.programs.program"
 # This module is on the stack only if the C extension is not in use.
 INTERCEPTOR = "roamcheck.nodes.guards.interception"
+# This module calls the host's signal handler, which like an import is no part of the program.
+HOST_ALARM = "roamcheck.checker.support.host_alarm"
 
 
 class Role(Enum):
@@ -65,7 +67,7 @@ def module_role(namespace: dict[str, Any]) -> Role:
         return Role.STEP
     if name == INTERCEPTOR:  # it only passes a call on
         return Role.HELPER
-    if name.startswith(IMPORTERS):
+    if name.startswith(IMPORTERS) or name == HOST_ALARM:
         return Role.IMPORTER
     if top_level(name) in LOGGERS:
         return Role.LOGGER

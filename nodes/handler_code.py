@@ -21,7 +21,7 @@ from os.path import basename
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.support.inspection import closure_of
+from roamcheck.nodes.support.inspection import closure_of, is_module
 
 from .analysis.bytecode import global_names, nested_code
 from .analysis.origins import Origin, module_origin, origin_of
@@ -242,7 +242,7 @@ class CallSearch:
             self.queue += [getattr(value, name) for name in WRAPPERS[kind]]
         elif issubclass(kind, type):
             self.visit_class(value)
-        elif kind is ModuleType:
+        elif is_module(value):
             if self.is_users(value.__name__, origin_of(vars(value))):
                 self.owners.append(value)
         elif kind in (tuple, list, dict):
@@ -288,13 +288,11 @@ class CallSearch:
         """Record the names that one function uses, and queue the values of its globals."""
         self.names |= names
         self.queue += values
-        modules = [value for value in values if type(value) is ModuleType]
+        modules = [value for value in values if is_module(value)]
         for module in modules:  # the list grows by their submodules
             self.module_names[module.__name__] |= names
             members = map(vars(module).get, names)
-            modules += [
-                each for each in members if type(each) is ModuleType and each not in modules
-            ]
+            modules += [each for each in members if is_module(each) and each not in modules]
 
     def visit_function(self, function: FunctionType) -> None:
         code = function.__code__

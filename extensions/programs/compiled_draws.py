@@ -36,6 +36,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.support.inspection import is_module
 from roamcheck.nodes.values.identity import SCALARS
 
 from .runtime.frames import function_name, is_program_code, module_of
@@ -209,7 +210,7 @@ def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
 def is_from_library(function: BuiltinFunctionType) -> bool:
     """Return whether a compiled function may be from outside Python and roamcheck."""
     owner = function.__self__
-    if type(owner) is ModuleType:
+    if is_module(owner):
         # A library's compiled submodule may have a standard name, such as "hmac", but then
         # `sys.modules` does not list it under that name.
         return sys.modules.get(owner.__name__) is not owner or not is_standard(owner)
@@ -278,7 +279,7 @@ def exported_name(definition: Any) -> str | None:
     paths = [
         f"{module_name}.{name}"
         for module_name, module in [*sys.modules.items()]
-        if type(module) is ModuleType
+        if is_module(module)
         and vars(module).get(name) is definition
         and origin_of(vars(module)) is Origin.LIBRARY
     ]

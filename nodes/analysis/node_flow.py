@@ -17,10 +17,10 @@ from collections.abc import Iterator
 from dis import Bytecode, Instruction, hasfree, hasjabs, hasjrel, haslocal, stack_effect
 from functools import reduce
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType
 from typing import Any
 
-from roamcheck.nodes.support.inspection import closure_of
+from roamcheck.nodes.support.inspection import closure_of, is_module
 
 from .node_shapes import (
     METHOD_RESULTS,
@@ -133,7 +133,7 @@ class NodeFlow:
             return Tracked.NODES_BY_NAME if name == "nodes" else None
         elif owner is Tracked.NODES_BY_NAME:
             return Method(name)
-        elif isinstance(owner, Known) and type(owner.value) is ModuleType:
+        elif isinstance(owner, Known) and is_module(owner.value):
             return look_up(vars(owner.value), name)
         else:
             require_untracked(owner)

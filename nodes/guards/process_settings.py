@@ -15,12 +15,11 @@ import ast
 import logging
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from types import ModuleType
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.set_usage import MUTATORS, called_name, is_logging, is_of_log_package
 from roamcheck.nodes.analysis.syntax_trees import Function
-from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a, is_module
 
 LOGGERS = "logging"  # stands for the settings of all loggers
 LOG_FIELDS = frozenset({"level", "disabled", "propagate", "filters", "handlers"})
@@ -141,7 +140,7 @@ class SettingUses:
         owner = self.value(node.value)
         if is_a(owner, logging.Logger):
             return LOGGERS if node.attr in LOG_FIELDS else f"logging.Logger.{node.attr}"
-        if type(owner) is ModuleType and not origin_of(vars(owner)).is_checked:
+        if is_module(owner) and not origin_of(vars(owner)).is_checked:
             return f"{owner.__name__}.{node.attr}"
         return None
 
@@ -150,7 +149,7 @@ class SettingUses:
         match node:
             case ast.Name(name):
                 return self.scope.get(name)
-            case ast.Attribute(owner, name) if type(module := self.value(owner)) is ModuleType:
+            case ast.Attribute(owner, name) if is_module(module := self.value(owner)):
                 return vars(module).get(name)
             case ast.Call(callee) if self.value(callee) is logging.getLogger:
                 return logging.root

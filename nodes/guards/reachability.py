@@ -48,7 +48,7 @@ from roamcheck.nodes.analysis.origins import (
     origin_of,
     top_level,
 )
-from roamcheck.nodes.support.inspection import is_a, own_dict
+from roamcheck.nodes.support.inspection import is_a, is_module, own_dict
 
 from .watches import ATOMS, UNSET, AttributeWatch, GlobalsWatch, Watch, read_cell, watches_for
 
@@ -277,7 +277,7 @@ class Scan:
                 self.add_global(namespace, name)
                 module = namespace.get(name)
                 # `getattr(module, name)` and the like can reach any global of that module.
-                if type(module) is ModuleType and not REFLECTION.isdisjoint(code.co_names):
+                if is_module(module) and not REFLECTION.isdisjoint(code.co_names):
                     self.add_all_globals(code, vars(module))
             assigned = {*assigned_attributes(code)}
             for name in code.co_names:

@@ -13,7 +13,7 @@ from functools import partial
 from importlib import import_module
 from inspect import getattr_static, unwrap
 from types import CodeType, FrameType, ModuleType
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import top_level
@@ -21,6 +21,10 @@ from roamcheck.nodes.analysis.syntax_trees import parse
 from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.support.inspection import is_module
+
+if TYPE_CHECKING:
+    from roamcheck.nodes.support.host_threads import Shield
 
 # The deepest recursion allowed for one stub: beyond real use, and short of Python's own limit.
 MAX_NESTING = 100
@@ -56,6 +60,7 @@ class Stubs:
         self.paths: set[str] = set()
         self.called: set[str] = set()  # the paths whose stub has run
         self.patches: list[Patch] = []
+        self.shield: Shield | None = None  # made with the first patch
         self.prepared = 0  # how many of `patches` are covered by `make` and `undo`
         self.make: list[Callable[[], object]] = []
         self.undo: list[Callable[[], object]] = []
@@ -74,12 +79,16 @@ class Stubs:
             self.prepared = len(self.patches)
             self.make = assignments((p.owner, p.name, p.replacement) for p in self.patches)
             self.undo = assignments((p.owner, p.name, p.original) for p in reversed(self.patches))
+        if self.shield:
+            self.shield.put_up()
         for assign in self.make:
             assign()
 
     def __exit__(self, *_: object) -> None:
         for assign in self.undo:
             assign()
+        if self.shield:
+            self.shield.take_down()
 
     def add(self, stubs: Mapping[str, Callable[..., Any]]) -> None:
         """Add stubs by dotted name, such as "os.urandom". Raises ModelError for a wrong name.
@@ -103,6 +112,8 @@ class Stubs:
         # Import `library_adapters` before any stub is installed, since its table must hold the real
         # types. Otherwise a handler might be the first to import it.
         from pkgutil import resolve_name
+
+        from roamcheck.nodes.support.host_threads import Shield
 
         import_module("roamcheck.nodes.objects.library_adapters")
         prefix, _, name = path.rpartition(".")
@@ -130,6 +141,8 @@ class Stubs:
         is_static = isinstance(original, staticmethod | classmethod)
         member = staticmethod(replacement) if is_static else replacement
         self.patches.append(Patch(owner, name, original, member))
+        self.shield = self.shield or Shield()
+        self.shield.add(owner, name)
         return function, replacement
 
     def note_users_call(self, path: str, stub: CodeType) -> None:
@@ -215,7 +228,7 @@ def assignments(changes: Iterable[tuple[Any, str, Any]]) -> list[Callable[[], ob
     calls: list[Callable[[], object]] = []
     by_module: dict[ModuleType, dict[str, Any]] = {}
     for owner, name, value in changes:
-        if type(owner) is ModuleType:
+        if is_module(owner):
             by_module.setdefault(owner, {})[name] = value
         else:
             calls.append(partial(setattr, owner, name, value))

@@ -36,7 +36,7 @@ from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.counting import Symbolic
 from roamcheck.nodes.runtime import Hashes, Hooks, runtime_of
 from roamcheck.nodes.snapshot import PropertyCall
-from roamcheck.nodes.support.inspection import is_a, own_dict
+from roamcheck.nodes.support.inspection import is_a, is_module, own_dict
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import SCALARS, canonical_key, is_standard
 
@@ -473,7 +473,7 @@ def is_unscanned(kind: type) -> bool:
 def bare_sentinels(module_name: str) -> Iterator[tuple[str, object]]:
     """Yield each `object()` among a standard module's globals and class attributes, by name."""
     module = sys.modules.get(module_name)
-    if type(module) is not ModuleType or module_origin(module_name) is not Origin.STANDARD:
+    if not is_module(module) or module_origin(module_name) is not Origin.STANDARD:
         return
     for name, item in [*vars(module).items()]:
         if type(item) is object:

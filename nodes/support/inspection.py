@@ -22,6 +22,7 @@ from types import (
     MethodDescriptorType,
     MethodType,
     MethodWrapperType,
+    ModuleType,
     WrapperDescriptorType,
 )
 from typing import Any, TypeGuard, TypeVar, overload
@@ -156,3 +157,8 @@ def dict_getter() -> Any:
 
     signature = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
     return signature(("PyObject_GenericGetDict", ctypes.pythonapi))
+
+
+def is_module(value: object) -> TypeGuard[ModuleType]:
+    """Return whether a value is a plain module, even while `host_threads.py` changes its class."""
+    return type(value) is ModuleType or "_thread_view" in vars(type(value))

@@ -25,6 +25,7 @@ from __future__ import annotations
 
 import re
 import sys
+from _thread import get_ident
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -85,9 +86,10 @@ class ImportAlarm:
     def __init__(self, ring: Callable[[], object]) -> None:
         self.ring = ring
         self.has_rung = False
+        self.thread = get_ident()  # the imports of other threads do not count
 
     def find_spec(self, *_: object, **__: object) -> None:
-        if not self.has_rung:
+        if not self.has_rung and get_ident() == self.thread:
             self.has_rung = True
             self.ring()
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 import _random
 import itertools
 import os
+from _thread import get_ident
 from array import array
 from ast import literal_eval
 from collections import deque
@@ -39,6 +40,7 @@ from roamcheck.nodes.guards.watches import (
     read_cell,
     read_dict,
 )
+from roamcheck.nodes.support.host_threads import has_host_threads
 from roamcheck.nodes.support.overriding import override
 
 from .caches import is_pure, object_at, read_entries, write_entries
@@ -205,44 +207,67 @@ class Container(Global):
         self.initial = self.members(self.target)
 
 
+class OwnVariables(dict[Any, Any]):
+    """A program's copy of the dict behind `os.environ`. Other threads use the dict `real`."""
+
+    thread: int
+    real: dict[Any, Any]
+
+
+def read_variables(environment: object) -> Any:
+    data = vars(environment)["_data"]
+    return data.real if type(data) is OwnVariables and data.thread != get_ident() else data
+
+
 class Environment(Global):
     """The global `os.environ`. States hold only its changes, to be the same on any machine."""
 
     label = "os.environ"
     target = os.environ
+    # `os.environb` shares the dict `_data` with `os.environ`.
+    holders = (vars(os.environ), vars(getattr(os, "environb", os.environ)))
+    per_thread = property(read_variables, lambda self, data: vars(self).update(_data=data))
 
     def __init__(self) -> None:
-        self.data = vars(os.environ)["_data"]
-        self.initial: dict[Any, Any] | None = None  # the content before the running step
+        self.outer: Any = None  # the dict that the running program's copy replaces
+        self.initial: dict[Any, Any] = {}  # its content before the running step
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
         """Apply the program's (key, value) pairs, in which None deletes a variable.
 
-        They go to the dict behind `os.environ`, so the real process's environment is not changed.
+        They go to a copy of the dict behind `os.environ`, which only this thread sees.
         """
-        self.initial = self.data.copy()
+        self.outer = outer = self.holders[0]["_data"]
+        self.initial = outer.copy()
+        data = OwnVariables(self.initial)
+        data.thread, data.real = get_ident(), getattr(outer, "real", outer)
         for key, value in changed.pop(self.label, ()):
             if value is None:
-                self.data.pop(key, None)
+                data.pop(key, None)
             else:
-                self.data[key] = value
+                data[key] = value
+        if has_host_threads():
+            os._Environ._data = Environment.per_thread  # type: ignore[attr-defined]
+        for holder in self.holders:
+            holder["_data"] = data
 
     @override
     def swap_out(self, changed: Store, kept: Store) -> None:
         """Store the variables that were set or deleted, as sorted pairs, and undo those changes."""
-        if self.initial is not None and self.data != self.initial:
-            keys = {key for key, _ in self.data.items() ^ self.initial.items()}
-            changed[self.label] = tuple((key, self.data.get(key)) for key in sorted(keys))
-            self.reset()
-        self.initial = None
+        if self.outer is not None and (data := self.holders[0]["_data"]) != self.initial:
+            keys = {key for key, _ in data.items() ^ self.initial.items()}
+            changed[self.label] = tuple((key, data.get(key)) for key in sorted(keys))
+        self.reset()
 
     @override
     def reset(self) -> None:
-        if self.initial is not None:
-            self.data.clear()
-            self.data.update(self.initial)
-            self.initial = None
+        if self.outer is not None:
+            for holder in self.holders:
+                holder["_data"] = self.outer
+            if type(self.outer) is not OwnVariables and hasattr(os._Environ, "_data"):
+                del os._Environ._data
+            self.outer = None
 
 
 def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> Global | None:

@@ -12,16 +12,18 @@ import os
 import platform
 import sys
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import cache
 from importlib import metadata
 from itertools import repeat
+from operator import itemgetter
 from pkgutil import resolve_name
 from typing import Any
 from zlib import crc32
 
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import CURRENT, Node
+from roamcheck.nodes.support.host_threads import OwnAttribute, has_host_threads
 
 from .thread_locals import running_worker
 
@@ -34,6 +36,7 @@ INSTALLATION_MODULES = (
 REAL_PLATFORM = platform.uname
 FIND_AND_LOAD = vars(sys.modules["_frozen_importlib"])["_find_and_load"]
 INIT_LOG_RECORD = logging.LogRecord.__init__
+read_finalizer_state = itemgetter("_registry", "_index_iter", "_registered_with_atexit")
 
 
 def process_id(node: Node) -> int:
@@ -145,10 +148,12 @@ class OwnFinalizers:
 
     def __enter__(self) -> None:
         finalize: Any = weakref.finalize
-        self.saved = finalize._registry, finalize._index_iter, finalize._registered_with_atexit
-        finalize._registry = self.registry
-        finalize._index_iter = repeat(0)  # only for the order at exit
-        finalize._registered_with_atexit = True  # keeps it from installing its exit hook
+        self.saved = read_finalizer_state(vars(finalize))
+        # The index only gives the order at exit, and True keeps the exit hook from being installed.
+        own: Iterable[object] = self.registry, repeat(0), True
+        if has_host_threads():
+            own = map(OwnAttribute, own, self.saved)
+        finalize._registry, finalize._index_iter, finalize._registered_with_atexit = own
 
     def __exit__(self, *_: object) -> None:
         finalize: Any = weakref.finalize

@@ -45,13 +45,12 @@ from .refusals import (
     refuse,
     stop,
 )
-from .sockets.endpoint import STAND_INS
+from .sockets.endpoint import REAL_MEMBERS
 from .time.detection import prepare
 
 if TYPE_CHECKING:
     from roamcheck.nodes.guards.holes import Scope
 
-REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}
 # The advice to give for each forbidden function, keyed by the name that the profile hook reports.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
 WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they block

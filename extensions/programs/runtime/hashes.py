@@ -30,6 +30,7 @@ from roamcheck.nodes.guards.interception import IMMUTABLE_TYPE
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
+from roamcheck.nodes.support.host_threads import Shield
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.support.overriding import override
 
@@ -38,6 +39,7 @@ from .set_watch import SetWatch
 
 BASE_TYPE, HAS_GC = 1 << 10, 1 << 14  # CPython's Py_TPFLAGS_BASETYPE and Py_TPFLAGS_HAVE_GC
 UNSET = object()
+ASYNCIO_SHIELD = Shield([(asyncio, "Future"), (asyncio, "Task")])
 DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
 ONE_ORDER = "only one iteration order of each set is tried"
 SETS = (set, frozenset, weakref.WeakSet)
@@ -210,6 +212,7 @@ class ConstantHashes:
             type.__setattr__(kind, name, method)
         futures = vars(asyncio)["Future"], vars(asyncio)["Task"]
         try:
+            ASYNCIO_SHIELD.put_up()
             vars(asyncio).update(Future=Future, Task=Task)
             reassign(created, self.originals)
             with self.watch.applied():
@@ -217,6 +220,7 @@ class ConstantHashes:
         finally:
             reassign(created, self.twins)
             vars(asyncio).update(Future=futures[0], Task=futures[1])
+            ASYNCIO_SHIELD.take_down()
             self.current = {}
             for kind, name, old, _ in patches:
                 if old is UNSET:

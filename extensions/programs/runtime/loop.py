@@ -27,6 +27,7 @@ from operator import attrgetter, methodcaller
 from typing import TYPE_CHECKING, Any, Literal
 
 from roamcheck.nodes.class_node import CURRENT, refers_to
+from roamcheck.nodes.support.host_threads import Shield
 from roamcheck.nodes.support.overriding import override
 
 from .describe import note_timer
@@ -51,6 +52,7 @@ else:
 
 
 read_stood_in = attrgetter(*STAND_INS)
+SOCKET_SHIELD = Shield((socket, name) for name in STAND_INS)
 is_done = methodcaller("done")
 ALWAYS_FATAL = (AssertionError, MemoryError)  # in a task, even if the program retrieves them
 
@@ -128,6 +130,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
             asyncio._leave_task(outer_loop, outer_task)
         was_collecting = gc.isenabled()
         gc.disable()  # the moment of a collection is no part of the state
+        SOCKET_SHIELD.put_up()
         vars(socket).update(STAND_INS)
         # Track asynchronous generators only if the process may exit, and must then close them.
         on_first_use = self.note_generator if self.exits_with_main else None
@@ -154,6 +157,7 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
                 asyncio._enter_task(outer_loop, outer_task)
             sys.set_asyncgen_hooks(*hooks)
             vars(socket).update(originals)
+            SOCKET_SHIELD.take_down()
             if was_collecting:
                 gc.enable()
 

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
 from traceback import walk_tb
-from types import FrameType, ModuleType, TracebackType
+from types import FrameType, TracebackType
 from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.wording.changes import SourceLine
@@ -29,7 +29,7 @@ from roamcheck.checker.counterexamples.wording.line_watch import (
     line_of,
 )
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a, is_module
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.describe import Witness
 from roamcheck.programs.runtime.ending import cancel_tasks
@@ -185,7 +185,7 @@ class ProgramWatch(LineWatch):
     def add_module(self, namespace: dict[str, Any]) -> None:
         """Watch the globals of running code, and those of the user's modules that it names."""
         if address(namespace) not in self.namespaces:
-            named = (vars(each) for each in namespace.values() if type(each) is ModuleType)
+            named = (vars(each) for each in namespace.values() if is_module(each))
             own = [
                 each for each in named if each.get("__file__") and origin_of(each) is Origin.USER
             ]

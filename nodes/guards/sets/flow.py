@@ -19,7 +19,7 @@ from copy import copy
 from dataclasses import fields
 from functools import cached_property
 from itertools import zip_longest
-from types import FunctionType, ModuleType
+from types import FunctionType
 from typing import Any, NamedTuple, cast
 
 from roamcheck.nodes.analysis.origins import Origin, is_roamcheck, module_origin
@@ -38,6 +38,7 @@ from roamcheck.nodes.support.inspection import (
     closure_of,
     is_a,
     is_dataclass_type,
+    is_module,
     is_routine,
     stored_attribute,
     tuple_fields,
@@ -732,7 +733,7 @@ class Body:
         # `set.union(x)` and the like return a plain set, even if `x` is a view.
         if (CLASS,) in owner and node.attr in COMBINING | {"copy"}:
             taint |= wrapped(NEW_SET, RESULT)
-        if (module := self.resolve(node.value)) is not None and type(module) is ModuleType:
+        if (module := self.resolve(node.value)) is not None and is_module(module):
             return taint_of(vars(module).get(node.attr))
         for function in self.callees.get(node.attr, ()):
             for decorator in getattr(function.tree, "decorator_list", ()):
@@ -744,7 +745,7 @@ class Body:
         """Return the constant that a name, or an attribute of a module, refers to; or None."""
         if isinstance(node, ast.Attribute):
             owner = self.resolve(node.value)
-            return vars(owner).get(node.attr) if type(owner) is ModuleType else None
+            return vars(owner).get(node.attr) if is_module(owner) else None
         return self.scope.get(node.id) if isinstance(node, ast.Name) else None
 
     def visit_call(self, node: ast.Call, is_blind: bool) -> Taint:

@@ -19,7 +19,7 @@ from __future__ import annotations
 import errno
 import selectors
 import socket
-from asyncio import get_running_loop
+from asyncio import _get_running_loop, get_running_loop
 from collections.abc import Callable, Container, Iterable
 from itertools import count
 from math import inf
@@ -102,6 +102,10 @@ def running_kernel() -> SocketHost:
     return kernel
 
 
+def is_in_program() -> bool:
+    return RUNNING.effects is not None or hasattr(_get_running_loop(), "kernel")
+
+
 def not_modelled(name: str) -> Callable[..., NoReturn]:
     """Return a method that ends the check with an error which names the call."""
 
@@ -150,6 +154,12 @@ class Socket(Options):
     has_tls = False  # whether asyncio's TLS layer answers a "close notify", by closing the socket
     # Starts the timeout of a TLS close. It is set while our "close notify" awaits an answer.
     on_unanswered: Callable[[], object] | None = None
+
+    def __new__(cls, *arguments: Any, **options: Any) -> Any:
+        """Give a real socket to another thread, whose `accept` finds this class as a global."""
+        if arguments and not is_in_program():  # a copy is made without arguments
+            return REAL_MEMBERS["socket"](*arguments, **options)
+        return super().__new__(cls)
 
     def __init__(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None
@@ -830,10 +840,12 @@ def socketpair(
     return pair
 
 
-def resolving(method: str) -> Callable[..., Any]:
+def resolving(name: str, method: str) -> Callable[..., Any]:
     """Return a function that looks up names among the nodes, as the running program sees them."""
 
     def function(*arguments: Any, **options: Any) -> Any:
+        if not is_in_program():  # another thread, in `socket.create_connection`
+            return REAL_MEMBERS[name](*arguments, **options)
         return getattr(running_kernel().resolver, method)(*arguments, **options)
 
     return function
@@ -843,7 +855,8 @@ def resolving(method: str) -> Callable[..., Any]:
 STAND_INS = {
     "socket": Socket,
     "socketpair": socketpair,
-    "getaddrinfo": resolving("getaddrinfo"),
-    "getnameinfo": resolving("getnameinfo"),
-    "gethostbyname": resolving("numeric"),
+    "getaddrinfo": resolving("getaddrinfo", "getaddrinfo"),
+    "getnameinfo": resolving("getnameinfo", "getnameinfo"),
+    "gethostbyname": resolving("gethostbyname", "numeric"),
 }
+REAL_MEMBERS = {name: getattr(socket, name) for name in STAND_INS}

@@ -45,15 +45,14 @@ def is_fine(a): return True
 def network(): return roamcheck.Network({{"a": Idle()}}, always=[is_fine])
 """
 LEFTOVERS = """
-import asyncio, gc, os, signal, socket, sqlite3, ssl, sys, threading, time, types, warnings
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor  # loaded on first use
+import asyncio, gc, os, signal, socket, sqlite3, ssl, sys, threading, time
 import roamcheck
 
 def attributes():
     found = {}
     for name in names:
         for key, value in [*vars(sys.modules[name]).items()]:
-            if not isinstance(value, types.ModuleType):
+            if type(value).__name__ not in ("module", "lazy_import"):
                 found[f"{name}.{key}"] = value
             if isinstance(value, type) and value.__module__.lstrip("_") == name:
                 for base in reversed(value.__mro__):
@@ -70,8 +69,11 @@ before, former = attributes(), settings()
 assert roamcheck.check("model.py", workers=1).ok
 assert settings() == former
 after = attributes()
-changed = [key for key, value in after.items() if value is not before.get(key)]
-print(*sorted(key for key in changed if callable(after[key])))
+for key, value in sorted(after.items()):
+    # The standard library adds some of its own names on first use.
+    is_watched = key in before or str(getattr(value, "__module__", "")).startswith("roamcheck")
+    if is_watched and callable(value) and value is not before.get(key):
+        print(key)
 """
 
 

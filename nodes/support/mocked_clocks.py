@@ -18,18 +18,22 @@ from contextlib import contextmanager
 from types import BuiltinFunctionType, ModuleType
 from typing import Any
 
+from roamcheck import _TIME_AT_IMPORT
+
 IMMUTABLE_TYPE = 1 << 8  # in `type.__flags__`
-# A mock's owner keeps the function that it replaced, and that function refers to its module.
+# A mock's owner keeps the function that it replaced, and that function refers to its module. So
+# do the copies that a check makes, which is why the functions from roamcheck's import come last.
 REAL = {
     each.__name__: each
-    for each in gc.get_referrers(time)
+    for each in (*gc.get_referrers(time), *_TIME_AT_IMPORT)
     if type(each) is BuiltinFunctionType and each.__self__ is time
 }
 
 
 def subclass(base: type, name: str) -> type:
     """Find a C class of `datetime`. freezegun replaces its name even in the C module."""
-    in_c = (each for each in base.__subclasses__() if each.__flags__ & IMMUTABLE_TYPE)
+    kinds: list[type] = base.__subclasses__()
+    in_c = (each for each in kinds if each.__flags__ & IMMUTABLE_TYPE)
     return next(each for each in in_c if repr(each) == f"<class 'datetime.{name}'>")
 
 
@@ -57,6 +61,7 @@ def unmocked() -> Iterator[None]:
     """
     places = [*mocks()]
     real = {id(namespace[name]): value for namespace, name, value in places}
+    real.pop(id(None), None)  # a clock may be disabled in this way
     for module_name, module in [*sys.modules.items()] if real else ():
         if issubclass(type(module), ModuleType):
             namespace = object.__getattribute__(module, "__dict__")  # does not load a lazy module

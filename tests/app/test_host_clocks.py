@@ -73,6 +73,8 @@ def results():
     assert found[1].ok and not found[0]["no_exception"].failed, found
     return [(each.exit_code, each.stats.states, each.warnings) for each in found]
 
+if {is_late}:
+    results()
 with {mocking}:
     clocks = time.time, time.monotonic, datetime.datetime
     first = results()
@@ -142,15 +144,16 @@ def run_beside_models(folder, text, *arguments):
 
 
 @pytest.mark.parametrize(
-    "mocking",
+    ("mocking", "is_late"),
     [
-        "freezegun.freeze_time('2001-01-01')",
-        "mock.patch.multiple(time, time=lambda: 5.0, monotonic=mock.Mock(), sleep=mock.Mock())",
-        "mock.patch('datetime.datetime')",
+        ("freezegun.freeze_time('2001-01-01')", False),
+        ("freezegun.freeze_time('2001-01-01')", True),
+        ("mock.patch.multiple(time, time=lambda: 5, monotonic=mock.Mock(), sleep=id)", False),
+        ("mock.patch('datetime.datetime')", False),
     ],
 )
-def test_results_are_the_same_under_and_after_mocked_clocks(mocking, tmp_path):
-    done = run_beside_models(tmp_path, ORDER.format(mocking=mocking))
+def test_results_are_the_same_under_and_after_mocked_clocks(mocking, is_late, tmp_path):
+    done = run_beside_models(tmp_path, ORDER.format(mocking=mocking, is_late=is_late))
     assert done.returncode == 0, done.stderr
 
 

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, check
+from roamcheck import ModelError, Network, Program, check, native
 from roamcheck.programs.runtime.discarded import unobserved
 from roamcheck.programs.runtime.loop import Loop
 
@@ -66,6 +66,7 @@ def during_a_step(monkeypatch):
     return run
 
 
+@pytest.mark.skipif(not native.is_built(), reason="the barrier then wraps `os.write` and others")
 def test_names_bound_during_a_step_are_the_real_ones(during_a_step):
     modules = (socket, ssl, select, time, threading, asyncio, os)
 

@@ -136,7 +136,7 @@ def test_an_idle_end_names_only_a_step_that_can_affect_the_property(node, inputs
 
 
 def test_an_optional_step_is_named_if_its_effect_is_out_of_sight(monkeypatch):
-    monkeypatch.setattr("roamcheck.checker.counterexamples.traces.verdict_cause.MAX_LOOKAHEAD", 0)
+    monkeypatch.setattr("roamcheck.checker.counterexamples.traces.optional_steps.MAX_LOOKAHEAD", 0)
     nodes = {"sink": Sink(), "visitor": Visitor()}
     assert (
         "need not happen" in closing(repr(check(Network(nodes, eventually_always=[reached])))).text

@@ -117,7 +117,7 @@ def test_the_verdict_follows_the_trace_of_its_own_exception(tmp_path):
     ("protocol", "is_printed"),
     [
         ("mft-pubsub", True),
-        ("mft-pubsub+r", True),
+        ("mft-pubsub+r", False),
         ("mft-pubsub-r", False),
         ("mft-pubsub-r+v", False),
     ],

@@ -14,7 +14,7 @@ from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
 from roamcheck.checker.counterexamples.wording.shortening import abridged, cut_middle
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact
 from roamcheck.checker.support.text import wrap_words
-from roamcheck.model.interface import PropertyKind
+from roamcheck.model.interface import PropertyKind, StepKind
 from roamcheck.nodes.violation import Violation
 
 from .conclusion import displayed_violation, earlier_node_texts, false_parts, violation_line
@@ -81,7 +81,9 @@ def idle_hints(trace: Trace) -> list[str]:
     is_liveness = prop is not None and prop.kind in LIVENESS_KINDS and prop.deadline is None
     if not is_liveness or trace.error or trace.loop_start not in (None, trace.length):
         return []
-    from .optional_steps import optional_step_hints  # only such a trace loads it
+    if not any(step.kind is StepKind.MAY for step in trace.model.steps):
+        return []
+    from .optional_steps import optional_step_hints  # most models need not load it
 
     return optional_step_hints(trace)
 

@@ -1,8 +1,8 @@
 """Turn a seed into the list of random digits that configures one test run.
 
 The list is the run's *plan*. Each digit selects a setting, such as how often links fail. Hypothesis
-draws a few plans for each *round*, which is a block of `ROUND_SEEDS` consecutive seeds. It sees
-no result of a run, so it learns nothing.
+draws a few plans for each block of `BLOCK_SEEDS` consecutive seeds. It sees no result of a run, so
+it learns nothing.
 """
 
 from __future__ import annotations
@@ -15,15 +15,15 @@ from random import Random
 from roamcheck.checker.explorer.plans import DIGIT_BITS
 from roamcheck.checker.explorer.search import import_hypothesis_guide
 
-ROUND_EXAMPLES = 32  # the examples that Hypothesis draws for one round
-ROUND_SEEDS = 128 * ROUND_EXAMPLES  # drawing an example costs a few runs, so seeds share them
+BLOCK_EXAMPLES = 32  # the examples that Hypothesis draws for one block
+BLOCK_SEEDS = 128 * BLOCK_EXAMPLES  # drawing an example costs a few runs, so seeds share them
 
 
 def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[int] | None:
     """Return the `length` digits of a seed's plan, or None if the strategy has no plans.
 
     The digits depend only on the seed and its generator `rng`, so any process can take any seed.
-    Consecutive seeds take the round's plans in turn, so one poor plan cannot waste many seeds in a
+    Consecutive seeds take the block's plans in turn, so one poor plan cannot waste many seeds in a
     row. A reused plan gets random digits mixed in.
     """
     if strategy == "random":
@@ -31,8 +31,8 @@ def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[
     random_digits = [rng.getrandbits(DIGIT_BITS) for _ in range(length)]
     if strategy == "swarm":
         return random_digits
-    round_number, position = divmod(seed, ROUND_SEEDS)
-    plans = drawn_plans(round_number, length)
+    block_number, position = divmod(seed, BLOCK_SEEDS)
+    plans = drawn_plans(block_number, length)
     turn, index = divmod(position, len(plans))
     if not turn:
         return plans[index]
@@ -42,8 +42,8 @@ def plan_digits(strategy: str, seed: int, length: int, rng: Random) -> Sequence[
 
 
 @lru_cache(64)
-def drawn_plans(round_number: int, length: int) -> list[Sequence[int]]:
-    """Return the plans of a round, without any that closely resembles an earlier one."""
+def drawn_plans(block_number: int, length: int) -> list[Sequence[int]]:
+    """Return the plans of a block, without any that closely resembles an earlier one."""
     plans: list[Sequence[int]] = []
 
     def keep_if_new(plan: Sequence[int]) -> None:
@@ -51,5 +51,5 @@ def drawn_plans(round_number: int, length: int) -> list[Sequence[int]]:
             plans.append(plan)
 
     guide = import_hypothesis_guide()
-    guide.draw_plans(keep_if_new, Random(round_number), length, ROUND_EXAMPLES)
+    guide.draw_plans(keep_if_new, Random(block_number), length, BLOCK_EXAMPLES)
     return plans

@@ -220,7 +220,7 @@ class Replica:
                 # extra messages to deliver first.
                 if len(states) > limit or not self.take_each(self.node_steps, states):
                     raise Inconclusive
-        starts: dict[State, int] = {}  # where each round began; a round tries every fair step
+        starts: dict[State, int] = {}  # where each iteration over the fair steps began
         while (state := states[-1]) not in starts:
             if len(states) > limit:
                 return Run(states, None)

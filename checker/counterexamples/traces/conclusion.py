@@ -76,7 +76,7 @@ def displayed_violation(trace: Trace) -> Violation | None:
                     text += f": {message}"
                 if trace.has_plain_clock:
                     # Drop the violation's values. They only list the cycle's first steps, which are
-                    # alike in every round.
+                    # alike in every iteration.
                     values = ()
             else:
                 text += f", and {failure}"

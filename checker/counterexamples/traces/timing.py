@@ -108,18 +108,16 @@ class Problem:
         self.count = len(events)
         for event in events:
             self.countdowns.follow(event)
-        # The tags (IDs) of the timers and messages that stay pending through every round of the
+        # The tags (IDs) of the timers and messages that stay pending through every iteration of the
         # cycle.
         self.lasting: set[int] = set()
-        self.last_round = self.count  # the event after which the last unrolled round begins
+        self.last_iteration = self.count  # the event after which the last unrolled iteration begins
         if loop_start is not None:
             self.unroll(events[self.prefix :])
         self.spans: dict[int, list[tuple[int, int]]] = {}  # by tag, the spans of `deadlines`
 
     def unroll(self, cycle: Sequence[ExecutedStep | None]) -> None:
-        """Repeat the cycle until the items' ages are the same at the start and the end of a
-        round.
-        """
+        """Repeat the cycle until the items' ages are equal when an iteration starts and ends."""
         countdowns = self.countdowns
 
         def ages(event: int) -> list[tuple[int, int]]:
@@ -133,34 +131,35 @@ class Problem:
                 t for t in countdowns.places[event] if countdowns.by_tag[t].start <= self.prefix
             }
 
-        # Few rounds are needed, since items of one kind end in the order in which they start. Each
-        # round ends an item from before the cycle, until only those remain that never end.
+        # Few iterations are needed, since items of one kind end in the order in which they start.
+        # Each iteration ends an item from before the cycle, until only those remain that never end.
         for _ in range(len(countdowns.places[-1]) + 2):
-            self.last_round = len(countdowns.states) - 1
+            self.last_iteration = len(countdowns.states) - 1
             for event in cycle:
                 countdowns.follow(event)
-            begin, end = self.last_round, self.last_round + len(cycle)
+            begin, end = self.last_iteration, self.last_iteration + len(cycle)
             if ages(begin) == ages(end) and old_tags(begin) == old_tags(end):
                 break
         self.lasting = countdowns.places[begin].keys() & countdowns.places[end].keys()
         self.lasting &= old_tags(end)
 
     def fold(self, event: int) -> tuple[int, int]:
-        """Map an unrolled event to (its counterpart in the first round, the rounds between
+        """Map an unrolled event to (its counterpart in the first iteration, the iterations between
         them).
         """
         if event <= self.count:
             return event, 0
-        rounds, offset = divmod(event - self.prefix - 1, self.count - self.prefix)
-        return self.prefix + 1 + offset, rounds
+        iterations, offset = divmod(event - self.prefix - 1, self.count - self.prefix)
+        return self.prefix + 1 + offset, iterations
 
     def at_least(self, earlier: int, later: int, gap: int, reason: object = None) -> Constraint:
-        (u, u_rounds), (v, v_rounds) = self.fold(earlier), self.fold(later)
-        return Constraint(u, v, gap, u_rounds - v_rounds, reason)
+        (u, u_iterations), (v, v_iterations) = self.fold(earlier), self.fold(later)
+        return Constraint(u, v, gap, u_iterations - v_iterations, reason)
 
     def suggested_gap(self, earlier: int, later: int) -> int:
-        (u, u_rounds), (v, v_rounds) = self.fold(earlier), self.fold(later)
-        return self.suggested[v] - self.suggested[u] + (v_rounds - u_rounds) * self.suggested_period
+        (u, u_iterations), (v, v_iterations) = self.fold(earlier), self.fold(later)
+        periods = v_iterations - u_iterations
+        return self.suggested[v] - self.suggested[u] + periods * self.suggested_period
 
     def examine(self, tag: int) -> None:
         self.spans[tag] = [*self.countdowns.urgent_spans(tag)]
@@ -199,8 +198,8 @@ class Problem:
                 yield self.at_least(last, first, 0, deadline)
             else:
                 yield self.at_least(last, countdown.start, -countdown.high, deadline)
-            if tag in self.lasting and last > self.last_round:  # it is overdue in later rounds
-                yield self.at_least(last, max(first, self.last_round), 0, tag)
+            if tag in self.lasting and last > self.last_iteration:  # overdue in later iterations
+                yield self.at_least(last, max(first, self.last_iteration), 0, tag)
 
     def lateness(self, unit: int) -> Iterator[Constraint]:
         """Yield the constraint that more than `outlasts` passes after the last move or fault.
@@ -248,7 +247,7 @@ class Problem:
         """Return the time after each step, given those of the events."""
         events, period = solution
         if self.loop_start is not None:
-            end = events[self.prefix + 1] + period  # the first event of the next round
+            end = events[self.prefix + 1] + period  # the first event of the next iteration
         else:
             end = self.final_time(events) if is_tick(self.steps[-1].step) else events[-1]
         upcoming = [*events[1:], end]

@@ -31,7 +31,7 @@ MAX_BURST_NODES = 12  # if even the smallest graph is larger, a burst would take
 MAX_CROWD_LIMIT = 32  # each subscriber makes every step slower
 CHEAP = 100  # limits above this are tried only in every second pass through `PATTERNS`
 CROWD_MARGIN = 2  # a table that tests `len(table) > LIMIT` holds one extra entry
-EXACT_LAPS = 3  # in every third pass through `PATTERNS`, bursts end exactly at a limit
+EXACT_ROTATIONS = 3  # in every third pass through `PATTERNS`, bursts end exactly at a limit
 SPARE_MOVES = 8  # room for the moves that follow a burst
 # Seeds use these patterns in rotation. A random choice would often miss one in so few runs.
 PATTERNS = Pattern.AWAY, Pattern.CYCLE, Pattern.HURRIED, Pattern.AWAY, Pattern.STEADY
@@ -56,24 +56,24 @@ class BurstSettings:
 
     def draw(self, seed: int, rng: Random) -> Burst:
         turns: list[Pattern | str] = [*(PATTERNS if self.repeats else ()), *self.crowds]
-        lap, index = divmod(seed // self.period, len(turns))
+        rotation, index = divmod(seed // self.period, len(turns))
         turn = turns[index]
-        is_exact = lap % EXACT_LAPS == EXACT_LAPS - 1
+        is_exact = rotation % EXACT_ROTATIONS == EXACT_ROTATIONS - 1
         if isinstance(turn, str):
             values = crowd_limits(self.limits)  # exceeding the largest exceeds them all
             return self.crowd(turn, rng.choice(values) if is_exact else values[-1] + CROWD_MARGIN)
-        limit = self.draw_limit(lap, rng)
+        limit = self.draw_limit(rotation, rng)
         length = limit if is_exact else bursts.draw_length(limit, rng)
         if turn is Pattern.CYCLE:  # this pattern checks every shorter length on the way
             length = max(length, limit + 2)
         return Burst(turn, length, dict.fromkeys(self.budgets, budget_for(limit)))
 
-    def draw_limit(self, lap: int, rng: Random) -> int:
-        """Draw a limit for a burst. `lap` counts the completed rotations through the patterns.
+    def draw_limit(self, rotation: int, rng: Random) -> int:
+        """Draw a limit for a burst. `rotation` counts the completed rotations through the patterns.
 
-        Only even laps draw limits above `CHEAP`, since such bursts cost dozens of runs.
+        Only even rotations draw limits above `CHEAP`, since such bursts cost dozens of runs.
         """
-        if lap % 2:
+        if rotation % 2:
             return bursts.draw_limit([each for each in self.limits if each.value <= CHEAP], rng)
         bounds = bursts.tried_values(each for each in self.limits if each.is_bound)
         large = [value for value in bounds if value > CHEAP]

@@ -4,7 +4,7 @@ Such a repetition is a *long burst*, and its `Recipe` lists the moves. Most reci
 So a *survey* first probes many recipes with a few repeats each. It keeps some of those that make a
 node's data grow.
 
-A *lap* is a block of consecutive seeds. They share one survey, which is the same in every process.
+Each block of consecutive seeds shares one survey, which is the same in every process.
 A failing burst is shrunk by rerunning it with fewer repeats.
 """
 
@@ -37,7 +37,7 @@ from .scheduler.plans import UNIFORM
 PROBE_REPEATS = 2  # the repeats before each of a probe's two measurements of the nodes
 MAX_PROBES = 32  # the most recipes probed for each pattern, such as "steady" or "away"
 MAX_SEQUEL = 12  # the most moves of other kinds after a burst
-MAX_BURSTS = 3 * len(SEEDS)  # the most bursts per lap; a seed runs several, until one fails
+MAX_BURSTS = 3 * len(SEEDS)  # the most bursts per block; a seed runs several, until one fails
 CALM = replace(UNIFORM, timers=0)  # in an untimed run, timers fire only at the end
 
 
@@ -63,25 +63,25 @@ class LongBurstHunter:
         self.bounds = settings.long_bounds()
         self.hunt = fast.hunt.widened(self.bounds)
         self.launched = launched
-        self.surveys: dict[int, list[Recipe]] = {}  # by lap; only the latest is kept
+        self.surveys: dict[int, list[Recipe]] = {}  # by block; only the latest is kept
 
     def recipes(self, seed: int) -> list[Recipe]:
         """Return the recipes of a seed's long bursts. Most seeds have none."""
         turn = long_bursts.turn(seed, self.limits)
         if turn is None:
             return []
-        lap = seed // long_bursts.period(self.limits)
-        if lap not in self.surveys:
+        block = seed // long_bursts.period(self.limits)
+        if block not in self.surveys:
             try:
-                self.surveys = {lap: self.launched(partial(self.survey, lap))}
+                self.surveys = {block: self.launched(partial(self.survey, block))}
             except RefusedError:
-                self.surveys = {lap: []}
-        return self.surveys[lap][turn :: len(SEEDS)]
+                self.surveys = {block: []}
+        return self.surveys[block][turn :: len(SEEDS)]
 
     @contextmanager
-    def maker(self, lap: int, launcher: Launcher) -> Iterator[LongBurstMaker]:
-        """Yield a `LongBurstMaker` for a smallest network with a link, seeded by `lap`."""
-        rng = Random(f"long bursts {lap}")
+    def maker(self, block: int, launcher: Launcher) -> Iterator[LongBurstMaker]:
+        """Yield a `LongBurstMaker` for a smallest network with a link, seeded by `block`."""
+        rng = Random(f"long bursts {block}")
         sizes = self.hunt.nodes
         sizes = sizes[1:2] if sizes[0] == 1 < len(sizes) else sizes[:1]
         try:
@@ -102,8 +102,8 @@ class LongBurstHunter:
 
     # ---- choosing --------------------------------------------------------------------------------
 
-    def survey(self, lap: int, launcher: Launcher) -> list[Recipe]:
-        with self.maker(lap, launcher) as maker:
+    def survey(self, block: int, launcher: Launcher) -> list[Recipe]:
+        with self.maker(block, launcher) as maker:
             maker.mend()
             events = maker.places(maker.kinds("event"))
             inputs = maker.places(maker.inputs)
@@ -114,10 +114,10 @@ class LongBurstHunter:
 
         def probe(pattern: str, recipes: Iterable[Recipe]) -> None:
             for recipe in islice(recipes, MAX_PROBES):
-                grown, actions = self.growth_under(recipe._replace(lap=lap), launcher)
+                grown, actions = self.growth_under(recipe._replace(block=block), launcher)
                 inputs.extend(key for key in actions if key not in inputs)
                 if grown is not None:
-                    probes.append(Probe(pattern, recipe._replace(lap=lap), grown))
+                    probes.append(Probe(pattern, recipe._replace(block=block), grown))
 
         # The list gets longer during the loop, if one action leads a node to offer another.
         probe("steady", (Recipe((key,)) for key in inputs))
@@ -140,7 +140,7 @@ class LongBurstHunter:
         probe("", (Recipe(pair) for pair in pairs))
         probe("", (Recipe(pair) for pair in outages))
         chosen = most_telling(probes, events, bool(long_bursts.long_limits(self.limits)))
-        rng = Random(lap)
+        rng = Random(block)
         moves = [*inputs[: MAX_SEQUEL // 2], *breaks[: MAX_SEQUEL // 2]]
         return [each._replace(sequel=sequel_of(each, moves, rng)) for each in chosen]
 
@@ -161,7 +161,7 @@ class LongBurstHunter:
             yield from range(PROBE_REPEATS)
             grown = frozenset(growth.observe(maker.own_values()))
 
-        with self.maker(recipe.lap, launcher) as maker:
+        with self.maker(recipe.block, launcher) as maker:
             maker.follow(recipe, counts())
             return grown, maker.places(kind for kind in maker.inputs if kind[0] == "act")
 
@@ -171,7 +171,7 @@ class LongBurstHunter:
         self, recipe: Recipe, launcher: Launcher, gauge: Gauge, length: int | None = None
     ) -> FastRun:
         """Run a burst of `length` repeats. By default, repeat for as long as an attribute grows."""
-        with self.maker(recipe.lap, launcher) as maker:
+        with self.maker(recipe.block, launcher) as maker:
             running = maker.running
             running.report_to(gauge)
             repeats = Repeats(

@@ -2,8 +2,8 @@
 
 One seed gives every protocol the same races and the same *moves*: outside actions, such as link
 failures. A usual run cannot do that. It picks each step at random, so one more message changes all
-that follows. Here time passes in *rounds*. In each round, the seed makes some links slow, and the
-other links deliver their waiting messages.
+that follows. Here messages travel in *pulses*. In each pulse, the seed makes some links slow, and
+the other links deliver their waiting messages.
 
 Some properties apply only when the network is quiescent, which is rarer if a protocol sends more.
 To be fair, they are checked only at pauses (*rests*) that the seed chooses.
@@ -22,9 +22,9 @@ from .network import RunningBrokers
 from .plans import RunPlan, plan_of
 from .runs import BrokerRun
 
-RACE_ROUNDS = (0, 0, 1, 1, 2, 4)  # the choices for the number of rounds between two racing moves
+RACE_PULSES = (0, 0, 1, 1, 2, 4)  # the choices for the number of pulses between two racing moves
 REST_CHANCES = (0.15, 0.4, 0.4, 1)  # each run draws its probability of a rest after a move
-SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a round
+SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a pulse
 
 
 class LockstepDriver(ScenarioDriver):
@@ -39,26 +39,26 @@ class LockstepDriver(ScenarioDriver):
         self.survived_rests = 0
 
     def advance(self) -> None:
-        """After a move, play a few rounds, or else run to quiescence and check the properties."""
+        """After a move, play a few pulses, or else run to quiescence and check the properties."""
         network = self.network
         self.gaps += 1
-        rounds = self.pick(RACE_ROUNDS)
+        pulses = self.pick(RACE_PULSES)
         if self.random() >= self.rest_chance and (self.moves_left or network.away):
-            for number in range(rounds):
-                self.play_round(number)
+            for number in range(pulses):
+                self.play_pulse(number)
             return
         limit = len(network.steps) + network.patience()
         for number in count(1):
             if network.is_over or not network.enabled or len(network.steps) >= limit:
                 break
-            self.play_round(number)
+            self.play_pulse(number)
         network.settle()  # this ends the run if the network stays busy
         if not network.is_over:
             network.monitor.at_rest()
             network.is_over = bool(network.failures)
             self.survived_rests += not network.is_over
 
-    def play_round(self, number: int) -> None:
+    def play_pulse(self, number: int) -> None:
         network = self.network
         due = []
         for step in sorted(network.enabled):

@@ -54,7 +54,7 @@ Way = tuple[tuple[int, ...], State]
 VARIANT_ARGUMENTS = ("way", "which", "move", "message", "connection")
 DETOURS = 500  # how many states the search may visit beyond one for each step of the run
 # The most times that a run's final cycle is replayed. The compiled state also has flags for timer
-# resets, which may need one lap to settle and two more to repeat.
+# resets, which may need one iteration to settle and two more to repeat.
 CYCLES = 3
 
 

@@ -4,8 +4,9 @@ Periodic timers can keep a run from becoming quiescent, and a growing sequence n
 from repeating a state. So a run passes once its properties have held for long enough. A property
 that stays false for too long is *suspected*: reported without proof.
 
-A *round* is the longest timer, or the time for a message to cross the network if that is longer. A
-*span* is 8 rounds or more. It grows with the network, since news may travel one hop per round.
+In a *round*, every timer can fire. It lasts as long as the longest timer, or as a message takes to
+cross the network if that is longer. A *span* is 8 rounds or more. It grows with the network, since
+news may travel one hop per round.
 """
 
 from __future__ import annotations

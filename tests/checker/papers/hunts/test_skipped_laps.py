@@ -1,4 +1,4 @@
-"""To skip the laps of a circulating event changes no column of a run without loss."""
+"""To skip the repeated cycles of a circulating event changes no column of a run without loss."""
 
 from math import inf
 
@@ -79,5 +79,5 @@ def test_all_columns_are_as_if_every_lap_had_run(monkeypatch, tmp_path, protocol
     (tmp_path / "counting.py").write_text(COUNTING)
     rows, skipped = rows_and_skips(monkeypatch, protocol, rate)
     assert skips is None or bool(skipped) == skips
-    monkeypatch.setattr(delivery, "FIRST_LAP_ROUND", inf)
+    monkeypatch.setattr(delivery, "FIRST_SNAPSHOT_PASS", inf)
     assert rows_and_skips(monkeypatch, protocol, rate) == (rows, 0)

@@ -12,13 +12,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from math import comb
 
-from roamcheck.checker.papers.hunts.blame import base_runs, script_outcome
+from roamcheck.checker.papers.hunts.blame import base_runs, schedule_outcome
 from roamcheck.checker.papers.hunts.findings import ScenarioHunter
 from roamcheck.checker.papers.hunts.hunt import Hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.lockstep import LockstepHunter
 from roamcheck.checker.papers.hunts.runs import BrokerRun
-from roamcheck.checker.papers.hunts.shrinking import Script, script_of, shrink
+from roamcheck.checker.papers.hunts.shrinking import Schedule, schedule_of, shrink
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.plans.hunts.plan import HuntPlan, finding_job
 from roamcheck.checker.sweeps.plans.hunts.worker import HuntWorker
@@ -49,15 +49,15 @@ class PairedHunter(ScenarioHunter):
         rival, failure = self.rival, run.failure
         assert failure is not None
 
-        def is_survived(script: Script) -> bool:
+        def is_survived(schedule: Schedule) -> bool:
             if self.side == VARIANT:
-                return script_outcome(rival, failure, script) == "survives"
+                return schedule_outcome(rival, failure, schedule) == "survives"
             # The variant (`rival`) fixes the base's failure only if it passes every property on
             # these moves.
-            return not any(each.is_over for each in base_runs(rival, rival.checks.names, script))
+            return not any(each.is_over for each in base_runs(rival, rival.checks.names, schedule))
 
         with rival.guarded():
-            if is_survived(script_of(self.hunter, run)):
+            if is_survived(schedule_of(self.hunter, run)):
                 shrunk, at_rest = shrink(self.hunter, run, is_survived)
             else:
                 shrunk, at_rest = shrink(self.hunter, run)

@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck.checker.papers.hunts import blame
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.shrinking import script_of
+from roamcheck.checker.papers.hunts.shrinking import schedule_of
 from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.papers.variants import journal
 from roamcheck.spec.algorithms import alg2_replay
@@ -68,11 +68,11 @@ def blamed_seeds(name):
             if not run.failures:
                 continue
             blamed = blame.LAST_BLAMED[hunter]
-            script = script_of(hunter, run)
-            assert blamed.script() == script
+            schedule = schedule_of(hunter, run)
+            assert blamed.schedule() == schedule
             for failure in run.failures:
                 outcome = blame.run_outcome(hunter, run, failure)
-                assert outcome == blame.script_outcome(hunter.base, failure, script)
+                assert outcome == blame.schedule_outcome(hunter.base, failure, schedule)
             seen.add((bool(blamed.base_violations), outcome))
     return seen
 

@@ -40,31 +40,31 @@ def test_candidates_are_tried_until_the_budget_is_spent(budget, tried):
 )
 def test_only_the_crowd_of_a_long_burst_is_sampled(has_burst, moves, is_sampled):
     crowd = {f"s{n}": Placement("b1", ("f1",)) for n in range(1, 41)}
-    steps = [shrinking.ScriptStep(("publish", "p1", f"e{n}")) for n in range(moves)]
-    script = shrinking.Script(Setup({"b1": None}, crowd, {"p1": "b1"}), steps)
-    shrinker = SimpleNamespace(best=script, has_burst=lambda: has_burst)
+    steps = [shrinking.ScheduleStep(("publish", "p1", f"e{n}")) for n in range(moves)]
+    schedule = shrinking.Schedule(Setup({"b1": None}, crowd, {"p1": "b1"}), steps)
+    shrinker = SimpleNamespace(best=schedule, has_burst=lambda: has_burst)
     every, sample = (len([*blocks(lambda: [*crowd], most)]) for most in (len(crowd), MIN_REPEATS))
     assert sample < every
     assert len([*shrinking.fewer_subscribers(shrinker)]) == (sample if is_sampled else every)
 
 
-def script_of(*steps, subscribers=1):
+def schedule_of(*steps, subscribers=1):
     crowd = {f"s{n + 1}": Placement("b1", ("f1",)) for n in range(subscribers)}
     setup = Setup({"b1": None, "b2": "b1", "b3": "b1"}, crowd, {"p1": "b1"})
-    return shrinking.Script(setup, [*map(shrinking.ScriptStep, steps)])
+    return shrinking.Schedule(setup, [*map(shrinking.ScheduleStep, steps)])
 
 
 def publications(numbers):
     return [("publish", "p1", f"e{n}") for n in numbers]
 
 
-def steps_of(script):
-    return [each.step for each in script.steps]
+def steps_of(schedule):
+    return [each.step for each in schedule.steps]
 
 
 @pytest.mark.parametrize(("kinds", "peers"), [(["link-down"], ["b2", "b3"]), (["merge"], [])])
 def test_only_a_crash_is_replaced_and_only_by_an_allowed_fault(kinds, peers):
-    best = script_of(("detach", "s1", ""), ("crash", "b1", "durable"))
+    best = schedule_of(("detach", "s1", ""), ("crash", "b1", "durable"))
     shrinker = SimpleNamespace(best=best, hunter=SimpleNamespace(hunt=SimpleNamespace(kinds=kinds)))
     expected = [[("detach", "s1", ""), ("link-down", "b1", peer)] for peer in peers]
     assert [*map(steps_of, shrinking.milder_faults(shrinker))] == expected
@@ -72,7 +72,7 @@ def test_only_a_crash_is_replaced_and_only_by_an_allowed_fault(kinds, peers):
 
 def test_a_late_start_keeps_the_last_moves():
     moves = publications(range(16))
-    candidates = shrinking.last_moves(SimpleNamespace(best=script_of(*moves)))
+    candidates = shrinking.last_moves(SimpleNamespace(best=schedule_of(*moves)))
     assert [*map(steps_of, candidates)] == [moves[-1:], moves[-4:]]
 
 
@@ -80,7 +80,7 @@ def test_a_late_start_keeps_the_last_moves():
 def test_a_late_start_is_tried_first_in_a_crowd(subscribers):
     applied = []
     shrinker = SimpleNamespace(
-        best=script_of(subscribers=subscribers),
+        best=schedule_of(subscribers=subscribers),
         run=SimpleNamespace(failure=SimpleNamespace(violation=SimpleNamespace(values=()))),
         budget=1,
         has_burst=lambda: True,
@@ -96,7 +96,7 @@ def test_a_candidate_of_a_burst_costs_more_for_every_four_subscribers(has_burst,
     shrinker = SimpleNamespace(
         budget=0, has_burst=lambda: has_burst, remembered=lambda _: shrinking.Attempt(cost=10)
     )
-    shrinking.Shrinker.reproduce(shrinker, script_of(subscribers=11))
+    shrinking.Shrinker.reproduce(shrinker, schedule_of(subscribers=11))
     assert shrinker.budget == -charge
 
 
@@ -105,10 +105,10 @@ def test_ten_events_are_numbered_in_the_order_of_their_publication(count, number
     """Fewer keep the order of their names."""
     moves = publications(range(50, 50 - count, -1))
     shrinker = SimpleNamespace(
-        best=script_of(*moves),
+        best=schedule_of(*moves),
         run=SimpleNamespace(steps=moves),
         accepts=lambda _: True,
-        reproduce=lambda script: shrinking.Reproduction(None, script),
+        reproduce=lambda schedule: shrinking.Reproduction(None, schedule),
     )
     shrinking.Shrinker.compact_names(shrinker)
     assert steps_of(shrinker.best) == publications(numbers)

@@ -32,8 +32,8 @@ from roamcheck.model.classes import table
 from roamcheck.model.classes.calls import (
     NodeDefinition,
     NodeFailure,
-    Script,
-    ScriptedCall,
+    Tape,
+    TapedCall,
     Timers,
     place_of,
 )
@@ -180,8 +180,8 @@ class RerunState(LocalState):
         """
 
 
-class ProgramCall(ScriptedCall):
-    overlap_choices: tuple[int, ...] = ()  # the script positions of the choices whether to pause
+class ProgramCall(TapedCall):
+    overlap_choices: tuple[int, ...] = ()  # the tape positions of the choices whether to pause
 
     @override
     def pick_overlap(self) -> int:
@@ -213,11 +213,11 @@ class ProgramTable(table.LocalStateTable):
         """Return a call's outcomes, except those in which a busy loop pauses for another input.
 
         `key` identifies the call in the state's memo, `reactions`. The inherited `handle` tries all
-        scripts that fit `effects.widths`, the number of options at each choice.
+        tapes that fit `effects.widths`, the number of options at each choice.
         """
 
-        def run_script(*arguments: Any) -> Ran:
-            """Run one script as usual, and then hide that it could have paused."""
+        def run_tape(*arguments: Any) -> Ran:
+            """Run one tape as usual, and then hide that it could have paused."""
             effects, result = self.run_twice(*arguments)
             for position in cast(ProgramCall, effects).overlap_choices:
                 effects.widths[position] = 1  # which leaves no other option to try
@@ -227,7 +227,7 @@ class ProgramTable(table.LocalStateTable):
             return self.react(state, call)
         key = f"{key} without overlaps"
         if key not in state.reactions:
-            state.reactions[key] = self.handle(state, call, run_script)
+            state.reactions[key] = self.handle(state, call, run_tape)
         return state.reactions[key]
 
     @override
@@ -236,11 +236,11 @@ class ProgramTable(table.LocalStateTable):
         definition: NodeDefinition,
         state: LocalState | None,
         call: HandlerCall,
-        script: Script,
+        tape: Tape,
     ) -> Ran:
         if state is not None and self.before_step is not None:
             self.before_step(state)
-        return super().run_twice(definition, state, call, script)
+        return super().run_twice(definition, state, call, tape)
 
     @override
     def run(
@@ -248,7 +248,7 @@ class ProgramTable(table.LocalStateTable):
         definition: NodeDefinition,
         derivation: Derivation,
         is_guarded: bool,
-        runner: type[ScriptedCall] = ProgramCall,
+        runner: type[TapedCall] = ProgramCall,
         is_warm: bool = False,
     ) -> Ran:
         """Restore a node, run one step, and keep the resulting program as a spare.
@@ -312,7 +312,7 @@ class ProgramTable(table.LocalStateTable):
         if may_mix and isinstance(way.previous, RerunState):
             state.entries.setdefault(way.previous, way)
 
-    def stop_mixing_if_due(self, effects: ScriptedCall) -> bool:
+    def stop_mixing_if_due(self, effects: TapedCall) -> bool:
         """Stop mixing a node's histories if this step has used data that its form omits.
 
         Return True if this call stops the mixing, and some histories were mixed already.
@@ -346,7 +346,7 @@ class ProgramTable(table.LocalStateTable):
             super().offer_for_trial(definition, way, result)
 
     @override
-    def state_after(self, effects: ScriptedCall, way: Derivation, frozen: Frozen) -> LocalState:
+    def state_after(self, effects: TapedCall, way: Derivation, frozen: Frozen) -> LocalState:
         """Return the interned `LocalState` in which a step has left its node."""
         definition = effects.definition
         if not is_program_class(definition.kind):
@@ -471,12 +471,12 @@ def history_digest(way: Derivation, unordered: bool = False) -> str:
     start = before and (before.unordered_digest if unordered else before.digest)
     arguments = canonical(way.call.arguments)
     event = way.call.event if way.call.cut is None else f"cut {way.call.event}"
-    return digest((start, event, arguments, way.call.connection, *without_final_zeros(way.script)))
+    return digest((start, event, arguments, way.call.connection, *without_final_zeros(way.tape)))
 
 
-def without_final_zeros(script: Sequence[int]) -> tuple[int, ...]:
-    """Return a script without its final zeros, since a missing choice takes option 0 anyway."""
-    picks = [*script]
+def without_final_zeros(tape: Sequence[int]) -> tuple[int, ...]:
+    """Return a tape without its final zeros, since a missing choice takes option 0 anyway."""
+    picks = [*tape]
     while picks and not picks[-1]:
         picks.pop()
     return tuple(picks)

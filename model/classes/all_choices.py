@@ -1,7 +1,7 @@
 """Find every outcome of a nondeterministic handler, by rerunning it with each possible choice.
 
-A choice is a call of `choose`, or the order of iteration over a set. A *script* lists the option to
-take at each choice, and `calls.py` runs one script. Most handlers make no choice.
+A choice is a call of `choose`, or the order of iteration over a set. A *tape* lists the option to
+take at each choice, and `calls.py` runs one tape. Most handlers make no choice.
 """
 
 from __future__ import annotations
@@ -13,35 +13,35 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 
-from .calls import MAX_RUNS, Script, ScriptedCall
+from .calls import MAX_RUNS, Tape, TapedCall
 
 T = TypeVar("T")
 
 
 def all_choices(
     call: HandlerCall,
-    run: Callable[[Script], tuple[ScriptedCall, T]],
-    first: tuple[ScriptedCall, T],
+    run: Callable[[Tape], tuple[TapedCall, T]],
+    first: tuple[TapedCall, T],
 ) -> Sequence[T]:
     """Run a handler once for each sequence of its choices, and return all the results.
 
-    `run(script)` runs the handler with the given options for its first choices. It returns the
+    `run(tape)` runs the handler with the given options for its first choices. It returns the
     finished call, which knows the untried options, and a result. The result is None if the handler
     deferred its event by returning LATER. `first` is the value of `run(())`.
 
     Raises ModelError if there are too many runs, or if the order of a set decides whether the
     handler must defer.
     """
-    scripts: list[Script] = [()]
+    tapes: list[Tape] = [()]
     results = []
     runs = []
-    for script in scripts:  # the list grows during the loop
-        finished, result = run(script) if script else first
+    for tape in tapes:  # the list grows during the loop
+        finished, result = run(tape) if tape else first
         results.append(result)
-        picks = script + (0,) * (len(finished.widths) - len(script))
+        picks = tape + (0,) * (len(finished.widths) - len(tape))
         runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))
-        scripts += finished.alternatives()
-        if len(scripts) > MAX_RUNS:
+        tapes += finished.alternatives()
+        if len(tapes) > MAX_RUNS:
             raise ModelError(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
                 f" among fewer options, and {SORT_OR_LIST}"
@@ -56,7 +56,7 @@ def all_choices(
 class ChoicePath(NamedTuple):
     """The choices that one run of a handler made."""
 
-    picks: Script
+    picks: Tape
     order_choices: set[int]  # the positions in `picks` that chose a set order
     defers: bool  # whether the run returned LATER
 

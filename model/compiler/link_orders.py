@@ -2,7 +2,7 @@
 
 The checker explores each iteration order of a set, so the handler may have several outcomes. But a
 step of the model calls it in the middle of changing links, and cannot branch there. So the whole
-step is repeated for each *script*: a tuple that says which outcome to take at each of these calls.
+step is repeated for each *tape*: a tuple that says which outcome to take at each of these calls.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from typing import Any, TypeVar
 from roamcheck.nodes.values.set_order import order_error
 
 T = TypeVar("T")
-MAX_SCRIPTS = 5_000  # per step
+MAX_TAPES = 5_000  # per step
 
 
 class LinkOrders:
     def __init__(self) -> None:
-        self.script: tuple[int, ...] = ()  # calls beyond the script's end take their first outcome
+        self.tape: tuple[int, ...] = ()  # calls beyond the tape's end take their first outcome
         self.widths: list[int] | None = None  # the number of outcomes of each call, during `run`
 
     def pick(self, count: int) -> int:
@@ -27,25 +27,25 @@ class LinkOrders:
             return 0
         position = len(self.widths)
         self.widths.append(count)
-        return self.script[position] if position < len(self.script) else 0
+        return self.tape[position] if position < len(self.tape) else 0
 
     def run(self, step: Callable[..., Iterable[T]], *arguments: Any) -> list[tuple[T, ...]]:
-        """Return the results of `step(*arguments)` under each script. Raises ModelError."""
-        outer = self.script, self.widths
-        scripts: list[tuple[int, ...]] = [()]
+        """Return the results of `step(*arguments)` under each tape. Raises ModelError."""
+        outer = self.tape, self.widths
+        tapes: list[tuple[int, ...]] = [()]
         results = []
         try:
-            for script in scripts:  # the list grows during the loop
+            for tape in tapes:  # the list grows during the loop
                 widths: list[int] = []
-                self.script, self.widths = script, widths
+                self.tape, self.widths = tape, widths
                 results.append(tuple(step(*arguments)))
                 if not widths:  # nearly always
                     break
-                taken = script + (0,) * len(widths)
-                for position in range(len(script), len(widths)):
-                    scripts += [(*taken[:position], other) for other in range(1, widths[position])]
-                if len(scripts) > MAX_SCRIPTS:
-                    raise order_error("a link handler", f"in over {MAX_SCRIPTS:,} ways in one step")
+                taken = tape + (0,) * len(widths)
+                for position in range(len(tape), len(widths)):
+                    tapes += [(*taken[:position], other) for other in range(1, widths[position])]
+                if len(tapes) > MAX_TAPES:
+                    raise order_error("a link handler", f"in over {MAX_TAPES:,} ways in one step")
         finally:
-            self.script, self.widths = outer
+            self.tape, self.widths = outer
         return results

@@ -186,9 +186,7 @@ def rehearse(builder: ModelBuilder, model: Model, trace: Trace) -> Rehearsal:
             for index in path.steps:
                 after = attempt(model, index, state, str)
                 runner.step(index, after)
-                steps.append(
-                    (runner.lockstep.counterparts[index], (*runner.executor.scripts.taken,))
-                )
+                steps.append((runner.lockstep.counterparts[index], (*runner.executor.tapes.taken,)))
                 if isinstance(after, tuple):
                     state = after
     return Rehearsal(runner.random_state, steps)
@@ -214,8 +212,8 @@ def perform(
     executor.rng.setstate(rehearsal.random_state)
     state = executor.start()
     yield True
-    for index, script in rehearsal.steps:
-        next(executor.scripts.runs(script))
+    for index, tape in rehearsal.steps:
+        next(executor.tapes.runs(tape))
         after = attempt(executor.model, index, state, str)
         if after is not None and not isinstance(after, tuple):
             return

@@ -1,7 +1,7 @@
 """Record a run of asyncio programs, replay it, and shrink it to a shorter run that still fails.
 
 A recording has the choices made while the nodes start (its *origin*), and a list of *turns*. A turn
-is one step with its *script*: the option taken at each choice. A replay skips the turns that are
+is one step with its *tape*: the option taken at each choice. A replay skips the turns that are
 not enabled, so any list of turns can be replayed.
 
 Each attempt to shrink must run the programs from the start, which is slow. So the shrinker uses
@@ -26,7 +26,7 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 
 from .observer import ProgramObserver
-from .scripts import ScriptedStart
+from .tapes import TapedStart
 
 # Shrinking gives up after this many steps without success, plus PATIENCE_PER_STEP for each step of
 # the run.
@@ -34,7 +34,7 @@ PATIENCE = 6_000
 PATIENCE_PER_STEP = 8
 TOTAL_FACTOR = 3  # all shrinking may spend this many times the budget for one success
 START_COST = 5  # starting the programs takes about as long as this many steps
-FIRST_OPTIONS = (0,) * 100  # pads a script, so that further choices take the usual option
+FIRST_OPTIONS = (0,) * 100  # pads a tape, so that further choices take the usual option
 
 
 class RandomStart(NamedTuple):
@@ -44,14 +44,14 @@ class RandomStart(NamedTuple):
     rates: tuple[float, float] | None
 
 
-Origin = ScriptedStart | RandomStart
+Origin = TapedStart | RandomStart
 
 
 class Turn(NamedTuple):
     """A step of the executor, and the option that it takes at each choice."""
 
     step: int
-    script: tuple[int, ...]
+    tape: tuple[int, ...]
 
 
 # The result of a replay: the steps spent, and the failing run's turns, or None if it passed.
@@ -81,8 +81,8 @@ class LiveRun:
         """Start the nodes, making the choices that `origin` fixes, and return the new run."""
         executor = observer.executor
         observer.reset()
-        if isinstance(origin, ScriptedStart):
-            run = cls(observer, origin, executor.start_by_script(origin.script))
+        if isinstance(origin, TapedStart):
+            run = cls(observer, origin, executor.start_by_tape(origin.tape))
         else:
             executor.rng.setstate(origin.random_state)
             executor.rates = origin.rates
@@ -100,12 +100,12 @@ class LiveRun:
         run = cls.begin(observer, origin)
         # A turn that raises is dropped, as if it had been disabled, unless its exception is the
         # failure to reproduce.
-        for step, script in turns:
+        for step, tape in turns:
             if name in run.failures:
                 break
             del run.turns[len(run.taken) :]
             if step in observer.executor.candidates(run.state):
-                run.take(step, (*script, *FIRST_OPTIONS))
+                run.take(step, (*tape, *FIRST_OPTIONS))
         # A skipped turn must not keep the run from being continued.
         run.is_cut_off = run.has_raised = False
         if name not in run.failures:
@@ -120,7 +120,7 @@ class LiveRun:
         """
         executor = self.observer.executor
         is_timeout = executor.model.steps[turn.step].action in TIMEOUTS
-        while not self.take(turn.step, (*turn.script, *FIRST_OPTIONS)):
+        while not self.take(turn.step, (*turn.tape, *FIRST_OPTIONS)):
             may_wait = is_timeout and not self.is_cut_off
             if not may_wait or executor.tick is None or not self.take(executor.tick):
                 return
@@ -149,20 +149,20 @@ class LiveRun:
         """The step that has ended the run by raising, if any. It has a turn, but no next state."""
         return self.turns[-1].step if len(self.turns) > len(self.taken) else None
 
-    def take(self, step: int, script: tuple[int, ...] = ()) -> bool:
+    def take(self, step: int, tape: tuple[int, ...] = ()) -> bool:
         """Take a step if it is enabled, and return whether the run has a new state.
 
         There is no new state if the step raises or leaves the model's bounds. The executor makes
-        the choices beyond `script`, and the recorded turn has all choices.
+        the choices beyond `tape`, and the recorded turn has all choices.
         """
         executor = self.observer.executor
         try:
-            after = next(executor.successors(self.state, step, script), None)
+            after = next(executor.successors(self.state, step, tape), None)
         except HandlerError as error:
             self.is_cut_off = self.has_raised = True
             # Report an exception as a failure only if the search has no trace of one yet.
             if self.observer.seeks_errors:
-                self.turns.append(Turn(step, (*executor.scripts.taken,)))
+                self.turns.append(Turn(step, (*executor.tapes.taken,)))
                 self.failures = [NO_EXCEPTION]
                 self.exception = summarize(error)
             return False
@@ -171,7 +171,7 @@ class LiveRun:
     def enter(self, step: int, after: State) -> bool:
         """Add the state to which a step has led, unless it is beyond the model's bounds."""
         executor = self.observer.executor
-        turn = Turn(step, (*executor.scripts.taken,))
+        turn = Turn(step, (*executor.tapes.taken,))
         if executor.is_bounded and not executor.is_within_bounds(after):
             self.is_cut_off = True
             return False
@@ -260,14 +260,14 @@ class LiveShrinker:
             size = min(size, len(self.best)) // 2
 
     def small_edits(self) -> Iterator[list[Turn]]:
-        """Yield copies of `best` with one turn's script emptied, then with two turns deleted.
+        """Yield copies of `best` with one turn's tape emptied, then with two turns deleted.
 
-        An empty script takes the usual option at each choice, which may make later steps needless.
+        An empty tape takes the usual option at each choice, which may make later steps needless.
         Two turns are deleted together only if they share a node, since one may need the other.
         """
         best = self.best
         for position, turn in enumerate(best):
-            if any(turn.script):
+            if any(turn.tape):
                 yield [*best[:position], Turn(turn.step, ()), *best[position + 1 :]]
         for a, b in combinations(range(len(best)), 2):
             if self.budget <= 0:

@@ -17,10 +17,10 @@ from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.support.overriding import override
-from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, ScriptedOrders
+from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, TapedOrders
 
 
-class LiveOrders(ScriptedOrders):
+class LiveOrders(TapedOrders):
     def __init__(self, effects: LiveCall) -> None:
         super().__init__()
         self.effects = effects

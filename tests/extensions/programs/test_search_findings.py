@@ -8,7 +8,7 @@ from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.results import recorded
 from roamcheck.checker.explorer.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampler import Sampler
-from roamcheck.model.classes.calls import ScriptedCall
+from roamcheck.model.classes.calls import TapedCall
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs import restoring
 from roamcheck.programs.live import ending, replays
@@ -201,8 +201,8 @@ def test_confirming_and_showing_a_long_finding_is_linear(monkeypatch):
         return c.rounds < 60
 
     calls = []
-    run = ScriptedCall.run
-    monkeypatch.setattr(ScriptedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
+    run = TapedCall.run
+    monkeypatch.setattr(TapedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
     for module in (following, recorded):
         monkeypatch.setattr(module, "NUMBERED_STEPS", 3)
     monkeypatch.setattr(restoring, "MANY_INPUTS", 3)

@@ -131,8 +131,8 @@ class StepFollower:
         try:
             return self.outcomes(run, index)
         finally:
-            # The scripts apply to this step only. An equal call may choose otherwise later.
-            self.chosen.scripts.clear()
+            # The tapes apply to this step only. An equal call may choose otherwise later.
+            self.chosen.tapes.clear()
 
     def outcomes(self, run: SampledRun, index: int) -> dict[Row, int] | None:
         """Return the rows to which the executor's step `index` can lead from the end of `run`.
@@ -194,8 +194,8 @@ def has_input(searched: Any, earlier: Any, live: Any) -> bool:
     history = getattr(live.node, "history", None)
     if not is_snapshot(live.node) or history is None:
         return False
-    previous, call, script = searched.node.variants[0].derivation
+    previous, call, tape = searched.node.variants[0].derivation
     is_same_start = earlier is None or previous in earlier.node.variants
-    # A script may omit the final choices that take the first option.
-    is_same_script = all(a == b for a, b in zip_longest(script, history.script, fillvalue=0))
-    return is_same_start and is_same_script and call_key(call) == call_key(history.call)
+    # A tape may omit the final choices that take the first option.
+    is_same_tape = all(a == b for a, b in zip_longest(tape, history.tape, fillvalue=0))
+    return is_same_start and is_same_tape and call_key(call) == call_key(history.call)

@@ -59,7 +59,7 @@ class Lead:
         has_ticks = any(map(tick_seconds, model.steps))
         successors = [refined(model, step) if has_ticks else [step] for step in self.steps]
         self.turns = [
-            Turn(indices[step.action, step.arguments], turn.script)
+            Turn(indices[step.action, step.arguments], turn.tape)
             for turn in self.turns
             for step in successors[turn.step]
             if (step.action, step.arguments) in indices

@@ -22,13 +22,13 @@ from roamcheck.checker.counterexamples.traces.stored.network_format import (
 from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import encode_line
-from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.calls import Tape
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.model.support.formats import NETWORK_TRACE_3
 from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
-from roamcheck.programs.live.scripts import ScriptedStart
+from roamcheck.programs.live.tapes import TapedStart
 
 from .leads import Effort, Lead
 
@@ -50,8 +50,8 @@ def encode_lead(lead: Lead, system: System, model: Model) -> str:
         "initial": 0,
         "digest": "",
         "unconfirmed": {
-            "start": lead.origin._asdict(),
-            "choices": [turn.script for turn in lead.turns],
+            "start": encode_origin(lead.origin),
+            "choices": [turn.tape for turn in lead.turns],
             "calm": lead.calm,
         },
     }
@@ -71,17 +71,17 @@ def decode_lead(recording: NetworkRecording) -> Lead:
     steps = [Step(s.kind, s.arguments, StepKind.PROTOCOL, lambda _: None) for s in recording.steps]
     try:
         origin = decode_origin(stored["start"])
-        scripts = [*map(decode_script, stored["choices"])]
+        tapes = [*map(decode_tape, stored["choices"])]
         calm = decode_calm(stored["calm"])
         ticks = {round(tick_seconds(step) * MICROSECONDS) for step in steps}
     except (LookupError, TypeError, ValueError, OverflowError):
         raise FileError(DAMAGED) from None
-    if len(scripts) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
+    if len(tapes) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
         raise FileError(DAMAGED)
     return Lead(
         recording.inputs["property"],
         origin=origin,
-        turns=[Turn(index, script) for index, script in enumerate(scripts)],
+        turns=[Turn(index, tape) for index, tape in enumerate(tapes)],
         steps=steps,
         layout=None,
         sampled_length=len(steps),
@@ -92,9 +92,13 @@ def decode_lead(recording: NetworkRecording) -> Lead:
     )
 
 
+def encode_origin(origin: Origin) -> dict[str, Any]:
+    return {"script": origin.tape} if isinstance(origin, TapedStart) else origin._asdict()
+
+
 def decode_origin(stored: Any) -> Origin:
     if "script" in stored:
-        return ScriptedStart(decode_script(stored["script"]))
+        return TapedStart(decode_tape(stored["script"]))
     version, numbers, next_gauss = stored["random_state"]
     generator = Random()
     generator.setstate((version, tuple(numbers), next_gauss))  # which validates it
@@ -104,7 +108,7 @@ def decode_origin(stored: Any) -> Origin:
     return RandomStart(generator.getstate(), (runtime_rate, user_rate))
 
 
-def decode_script(stored: Any) -> Script:
+def decode_tape(stored: Any) -> Tape:
     return tuple(map(int, stored))
 
 

@@ -22,7 +22,7 @@ from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.executor import START_OPTIONS
 from roamcheck.programs.live.schedule import Schedule
-from roamcheck.programs.live.scripts import Choice
+from roamcheck.programs.live.tapes import Choice
 from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE, NO_SPLIT
 
 from .holds import Hold
@@ -161,11 +161,11 @@ class Alternatives:
         inputs that may arrive during the step. `has_endings` says whether to also vary how a peer
         sees a crash, such as by an end of file.
         """
-        script = [choice.taken for choice in choices]
+        tape = [choice.taken for choice in choices]
         is_natural = move.is_ending or all(each.point != move.point for each in self.plan.moves)
-        for position, choice in enumerate(choices[len(move.script) :], len(move.script)):
+        for position, choice in enumerate(choices[len(move.tape) :], len(move.tape)):
             for option in range(choice.taken + 1, len(choice.options)):
-                varied = move._replace(script=(*script[:position], option))
+                varied = move._replace(tape=(*tape[:position], option))
                 if choice.options is PAUSE_OPTIONS:
                     self.overlap(varied, choice, before)
                     for event in met:

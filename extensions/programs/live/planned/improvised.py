@@ -21,7 +21,7 @@ from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.ending import EXECUTION
 from roamcheck.programs.live.events import Event, Rank, Source
 from roamcheck.programs.live.model import LiveModel
-from roamcheck.programs.live.scripts import Choice
+from roamcheck.programs.live.tapes import Choice
 from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE
 
 from .alternatives import is_detail, kind_of
@@ -34,7 +34,7 @@ STEPS_PER_NODE = 250  # the step limit grows per node, or starting up could exha
 class Cue(NamedTuple):
     source: Source  # the source of the next event; empty at the start and if no event is left
     visit: int
-    position: int | None = None  # of a choice in the step's script
+    position: int | None = None  # of a choice in the step's tape
 
 
 Decisions = Mapping[Cue, Take | Delay | int]  # a number is the option of a choice
@@ -78,15 +78,15 @@ class ImprovisedExecution(Execution):
         self.taking: Take | None = Take(START, key=None)  # None while steps are only probed
         # The deviations that choices in the present step made.
         self.chosen: list[DeviationKind] = []
-        self.scripts = live.executor.ordered_scripts
+        self.tapes = live.executor.ordered_tapes
         steps = max_steps or max(EXECUTION.steps, STEPS_PER_NODE * len(live.executor.names))
         self.bound = replace(EXECUTION, steps=steps, last_step=steps)
-        self.scripts.prompt = self.option
+        self.tapes.prompt = self.option
         try:
             plan = Plan(habits=habits)
             super().__init__(live.observer, plan, liveness=live.liveness(), on_step=self.heed)
         finally:
-            self.scripts.prompt = None
+            self.tapes.prompt = None
 
     @property
     def is_out_of_steps(self) -> bool:
@@ -180,7 +180,7 @@ class ImprovisedExecution(Execution):
         elif choice.options[0] is END_OF_FILE or is_detail(self.taking, choice):
             kind = None
         self.choice_counts[kind] += 1
-        cue = self.cue._replace(position=len(self.scripts.taken))
+        cue = self.cue._replace(position=len(self.tapes.taken))
         # Deviations must stop at some point, or the run would have no fault-free end to judge.
         if kind is not None and self.taking.point.number > self.prompter.last_point:
             return 0

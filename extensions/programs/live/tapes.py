@@ -1,6 +1,6 @@
 """Make the choices within a step in a fixed way, and record what else could have been chosen.
 
-A step's *script* is the index of the option that it takes at each choice. Option 0 is the usual
+A step's *tape* is the index of the option that it takes at each choice. Option 0 is the usual
 case: a write arrives whole, and a busy loop does not pause.
 """
 
@@ -9,17 +9,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from roamcheck.model.classes.calls import Script
+from roamcheck.model.classes.calls import Tape
 from roamcheck.model.classes.live import PAUSE_OPTIONS
-from roamcheck.model.runtime.live import RandomScripts, RandomSource
+from roamcheck.model.runtime.live import RandomSource, RandomTapes
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.support.overriding import override
 
 
-class ScriptedStart(NamedTuple):
+class TapedStart(NamedTuple):
     """The choices made while the nodes start, in a run in which nothing is random."""
 
-    script: Script = ()
+    tape: Tape = ()
 
 
 class Choice(NamedTuple):
@@ -28,26 +28,26 @@ class Choice(NamedTuple):
     call: HandlerCall | None  # None if the network chooses, such as how much of a write survives
 
 
-class OrderedScripts(RandomScripts):
-    """Makes a step's choices by a script, and takes option 0 where the script has ended.
+class OrderedTapes(RandomTapes):
+    """Makes a step's choices by a tape, and takes option 0 where the tape has ended.
 
-    If those choices disable the step, the next script in lexicographic order is tried. So a caller
+    If those choices disable the step, the next tape in lexicographic order is tried. So a caller
     can reach every untried outcome by picking a later option at one of the recorded `choices`.
     """
 
     def __init__(self, rng: RandomSource) -> None:
         super().__init__(rng)
-        self.prompt: Callable[[Choice], int] | None = None  # picks the options beyond a script
+        self.prompt: Callable[[Choice], int] | None = None  # picks the options beyond a tape
         self.choices: list[Choice] = []  # of the latest step
         self.call: HandlerCall | None = None  # the handler call that is running
         self.is_program = False  # whether `call` runs in an asyncio program
         self.is_cutting = False  # whether a crash cuts the step short
 
     @override
-    def runs(self, first: Script = ()) -> Iterator[None]:
+    def runs(self, first: Tape = ()) -> Iterator[None]:
         untried = [first]
         while untried:
-            self.script = untried.pop()
+            self.tape = untried.pop()
             self.untried = untried
             self.taken = []
             self.choices = []
@@ -58,8 +58,8 @@ class OrderedScripts(RandomScripts):
         if self.is_moot(options):
             options = options[:1]
         index = 0
-        if len(self.taken) < len(self.script):
-            index = self.script[len(self.taken)] % len(options)
+        if len(self.taken) < len(self.tape):
+            index = self.tape[len(self.taken)] % len(options)
         else:
             if self.prompt is not None and len(options) > 1:
                 index = self.prompt(Choice(options, index, self.call))

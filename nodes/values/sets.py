@@ -5,7 +5,7 @@ the model's state. So the user's code gets *views*: subclasses of set and frozen
 current `SetOrders` for each next member. Code that takes one member out of n is thus run n times.
 Only a complete iteration costs n! runs.
 
-In a handler of a `Node` subclass, the order is a nondeterministic choice (`ScriptedOrders`). Other
+In a handler of a `Node` subclass, the order is a nondeterministic choice (`TapedOrders`). Other
 code is called once per order (`all_orders.py`).
 
 Sets that the user's code builds itself are not views. `nodes/calls/built_sets.py` tries their
@@ -127,7 +127,7 @@ class SetIterator:
         return chosen[self.position - 1]
 
 
-class ScriptedOrders(SetOrders):
+class TapedOrders(SetOrders):
     """The set orders during one run of a `Node`'s handler."""
 
     def key(self, source: Any, members: list[Any]) -> Hashable:

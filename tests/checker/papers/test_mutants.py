@@ -1,4 +1,4 @@
-"""Every mutant applies to the source and is killed as recorded, and every guard has a mutant."""
+"""Every mutant applies to the source and is killed as recorded, and each condition has one."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from hunt_mutants import bundled_config, find_kill, is_killed
 
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine as compiled
-from roamcheck.checker.papers.coverage.guards import guards
+from roamcheck.checker.papers.coverage.conditions import conditions
 from roamcheck.checker.papers.coverage.instrumentation import LineRange, source, tags
 from roamcheck.checker.papers.mutants import (
     FAULTS,
@@ -99,7 +99,7 @@ def test_unknown_or_mismatched_mutant_is_rejected() -> None:
             mutated_source(dataclasses.replace(mutant, **changed))
 
 
-# ---- every printed guard -------------------------------------------------------------------------
+# ---- every printed condition ---------------------------------------------------------------------
 
 
 def printed_conditions() -> list[tuple[str, LineRange]]:
@@ -123,13 +123,13 @@ def printed_conditions() -> list[tuple[str, LineRange]]:
     return conditions
 
 
-def test_source_scan_for_conditions_finds_all_pseudocode_guards() -> None:
+def test_source_scan_for_conditions_finds_all_pseudocode_conditions() -> None:
     assert len(printed_conditions()) >= 60
-    assert {(guard.module, guard.printed[0]) for guard in guards()} <= set(printed_conditions())
+    assert {(each.module, each.printed[0]) for each in conditions()} <= set(printed_conditions())
 
 
 @pytest.mark.parametrize(("module", "printed"), printed_conditions(), ids=str)
-def test_every_guard_in_the_published_pseudocode_has_a_killed_mutant(
+def test_every_condition_in_the_published_pseudocode_has_a_killed_mutant(
     module: str, printed: LineRange
 ) -> None:
     assert [

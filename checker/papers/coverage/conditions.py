@@ -1,12 +1,12 @@
 """Measure branch coverage of the papers' pseudocode, by instrumenting its Python version.
 
-A *guard* is the condition of an `if`, `elif`, `while`, conditional expression or comprehension, on
+A *condition* is the test of an `if`, `elif`, `while`, conditional expression or comprehension, on
 a line whose comment cites the pseudocode. Conditions that test only the readings (the options for
 interpreting the papers) do not count, nor does the condition inside `broadcast`. If a handler's
 precondition is written as `if not X: return`, then X is recorded, as in the paper.
 
 If the search caches handler calls, a repeated call is not counted again. So the counts depend on
-the search engine, but whether a guard was ever true or false does not.
+the search engine, but whether a condition was ever true or false does not.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from roamcheck.spec.protocols import ALGORITHMS, Protocol
 
 from .instrumentation import LineRange, reachable_functions, recompile, source, tags
 
-_RECORDER = "__guard__"
+_RECORDER = "__condition__"
 
 
 @dataclass(frozen=True, slots=True)
-class PrintedGuard:
+class PrintedCondition:
     """A branch condition in the published pseudocode, with its place in the Python source."""
 
     module: str
@@ -47,23 +47,23 @@ class PrintedGuard:
 
 
 @dataclass(slots=True)
-class GuardCounts:
-    """How often a guard evaluated to true and to false."""
+class ConditionCounts:
+    """How often a condition evaluated to true and to false."""
 
     true: int = 0
     false: int = 0
 
 
-class GuardCoverage:
-    """Counts how often each guard is true and false.
+class ConditionCoverage:
+    """Counts how often each condition is true and false.
 
     Pass `algorithms` to `ScenarioConfig.model`, explore that model, and then read `seen`.
     """
 
     def __init__(self) -> None:
-        self.seen: dict[PrintedGuard, GuardCounts] = {guard: GuardCounts() for guard in guards()}
+        self.seen = {condition: ConditionCounts() for condition in conditions()}
         # The instrumented code identifies a condition by its citation, such as "TR19 Alg. 6 l.24".
-        by_name = {guard.name(): counts for guard, counts in self.seen.items()}
+        by_name = {condition.name(): counts for condition, counts in self.seen.items()}
 
         def record(name: str, value: object) -> object:
             if value:
@@ -77,17 +77,17 @@ class GuardCoverage:
 
 
 def uncovered_guards(
-    coverage: GuardCoverage, protocol: Protocol
+    coverage: ConditionCoverage, protocol: Protocol
 ) -> tuple[tuple[str, ...], tuple[str, ...], tuple[str, ...]]:
-    """Return the citations of the protocol's guards: (never true, never false, never reached).
+    """Return the citations of the protocol's conditions: (never true, never false, never reached).
 
-    The first two groups contain only guards that were reached.
+    The first two groups contain only conditions that were reached.
     """
     used = reachable_functions(protocol)
     relevant = [
-        (guard.name(protocol.margin), counts)
-        for guard, counts in coverage.seen.items()
-        if (guard.module, guard.function) in used
+        (condition.name(protocol.margin), counts)
+        for condition, counts in coverage.seen.items()
+        if (condition.module, condition.function) in used
     ]
     return (
         tuple(name for name, counts in relevant if counts.false and not counts.true),
@@ -97,10 +97,12 @@ def uncovered_guards(
 
 
 @cache
-def guards() -> tuple[PrintedGuard, ...]:
-    """Return the guards of all algorithms, in module and line order."""
+def conditions() -> tuple[PrintedCondition, ...]:
+    """Return the conditions of all algorithms, in module and line order."""
     return tuple(
-        guard for module in ALGORITHMS for guard in _run_instrumenter(module, source(module)).guards
+        condition
+        for module in ALGORITHMS
+        for condition in _run_instrumenter(module, source(module)).conditions
     )
 
 
@@ -108,17 +110,17 @@ def _instrumented(module: str, text: str) -> ast.Module:
     return _run_instrumenter(module, text).tree
 
 
-def _run_instrumenter(module: str, text: str) -> _GuardInstrumenter:
-    instrumenter = _GuardInstrumenter(module)
+def _run_instrumenter(module: str, text: str) -> _ConditionInstrumenter:
+    instrumenter = _ConditionInstrumenter(module)
     instrumenter.tree = ast.fix_missing_locations(instrumenter.visit(ast.parse(text)))
     return instrumenter
 
 
-class _GuardInstrumenter(ast.NodeTransformer):
-    """Wraps each guard in a call to the recorder.
+class _ConditionInstrumenter(ast.NodeTransformer):
+    """Wraps each condition in a call to the recorder.
 
-    `tags` holds the pseudocode citations by source line. `guards` collects the wrapped conditions,
-    and `function` names the function being visited.
+    `tags` holds the pseudocode citations by source line. `conditions` collects the wrapped
+    conditions, and `function` names the function being visited.
     """
 
     tree: ast.Module
@@ -126,7 +128,7 @@ class _GuardInstrumenter(ast.NodeTransformer):
     def __init__(self, module: str) -> None:
         self.module = module
         self.tags = tags(module)
-        self.guards: list[PrintedGuard] = []
+        self.conditions: list[PrintedCondition] = []
         self.function = ""
         self.readings: set[str] = set()  # local variables derived from the readings
         self.where_clause_line: int | None = None  # in the current function
@@ -159,24 +161,24 @@ class _GuardInstrumenter(ast.NodeTransformer):
             and isinstance(node.test, ast.UnaryOp)
             and isinstance(node.test.op, ast.Not)
         ):
-            node.test.operand = self.wrap_guard(node.test.operand)
+            node.test.operand = self.wrap_condition(node.test.operand)
         else:
-            node.test = self.wrap_guard(node.test)
+            node.test = self.wrap_condition(node.test)
         return self.generic_visit(node)
 
     def visit_While(self, node: ast.While) -> ast.AST:
-        node.test = self.wrap_guard(node.test)
+        node.test = self.wrap_condition(node.test)
         return self.generic_visit(node)
 
     def visit_IfExp(self, node: ast.IfExp) -> ast.AST:
-        node.test = self.wrap_guard(node.test)
+        node.test = self.wrap_condition(node.test)
         return self.generic_visit(node)
 
     def visit_comprehension(self, node: ast.comprehension) -> ast.AST:
-        node.ifs = [self.wrap_guard(test) for test in node.ifs]
+        node.ifs = [self.wrap_condition(test) for test in node.ifs]
         return self.generic_visit(node)
 
-    def wrap_guard(self, test: ast.expr) -> ast.expr:
+    def wrap_condition(self, test: ast.expr) -> ast.expr:
         """Wrap the condition in a call that counts how often it is true and false.
 
         A condition is left alone if it cites no pseudocode line, or tests only the configuration.
@@ -185,7 +187,8 @@ class _GuardInstrumenter(ast.NodeTransformer):
         # `rules` is the handlers' configuration argument; `readings` are locals derived from it.
         if test.lineno not in self.tags or names <= {"rules", *self.readings}:
             return test
-        guard = PrintedGuard(self.module, self.function, self.tags[test.lineno], ast.unparse(test))
-        self.guards.append(guard)
-        call = ast.Call(ast.Name(_RECORDER, ast.Load()), [ast.Constant(guard.name()), test], [])
+        printed = self.tags[test.lineno]
+        condition = PrintedCondition(self.module, self.function, printed, ast.unparse(test))
+        self.conditions.append(condition)
+        call = ast.Call(ast.Name(_RECORDER, ast.Load()), [ast.Constant(condition.name()), test], [])
         return ast.copy_location(call, test)

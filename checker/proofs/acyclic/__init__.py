@@ -39,11 +39,12 @@ exception counts only if it arises on plain values too, and outside the prover's
 
 `premises.py` lists the keywords, hooks and moves that this covers. Any other prevents a proof.
 
-A *form* is the shape of a state, without its integers and node names (`forms.py`). Each event runs
-on each form, for each way in which their names can coincide. A table of neighbours has unboundedly
-many forms, so a step is left out if it names more than `peers` other nodes. Names that all nodes
-know do not count, but those that an injected message or a restart may bring always do. If no step
-was left out, the property is proved. Otherwise it holds until an omitted step occurs.
+A *skeleton* is the shape of a state, without its integers and node names (`skeletons.py`). Each
+event runs on each skeleton, for each way in which their names can coincide. A table of neighbours
+has unboundedly many skeletons, so a step is left out if it names more than `peers` other nodes.
+Names that all nodes know do not count, but those that an injected message or a restart may bring
+always do. If no step was left out, the property is proved. Otherwise it holds until an omitted step
+occurs.
 
 Why are all paths of a handler covered?
 ---------------------------------------

@@ -1,12 +1,12 @@
 """Guess invariants of node states and messages, for the proof that routes form no loops.
 
-A *form* is the shape of a state or message, without its integers and node names. Its `Facts` start
-as all the guesses (*templates*) that fit one example, such as "this integer is at most that one".
-Each counterexample weakens them.
+A *skeleton* is the shape of a state or message, without its integers and node names. Its `Facts`
+start as all the guesses (*templates*) that fit one example, such as "this integer is at most that
+one". Each counterexample weakens them.
 
-Facts compare the items of a *vector*. It holds 0, the form's integers, each node name's position in
-sorted order, and those nodes' ranks. A *rank* is a tuple that must fall along a route. Its first
-item is -1 for the destination, 1 for an unranked node, and otherwise 0.
+Facts compare the items of a *vector*. It holds 0, the skeleton's integers, each node name's
+position in sorted order, and those nodes' ranks. A *rank* is a tuple that must fall along a route.
+Its first item is -1 for the destination, 1 for an unranked node, and otherwise 0.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from itertools import permutations, product
 from typing import NamedTuple
 
-from .forms import Named, Path
+from .skeletons import Named, Path
 from .solver import all_of, lower
 from .symbols import term
 
@@ -77,7 +77,7 @@ class Claim(NamedTuple):
 
 
 def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
-    """Return the tuples of a form's values that may hold a rank, such as (-seqno, metric).
+    """Return the tuples of a skeleton's values that may hold a rank, such as (-seqno, metric).
 
     A tuple's integers are in the same container, or are stored under the same node name.
     """
@@ -102,7 +102,7 @@ def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
 
 
 def templates(layout: Layout, hints: Hints) -> Iterator[Claim]:
-    """Yield all candidate claims about a form.
+    """Yield all candidate claims about a skeleton.
 
     Another node's rank is only bounded from above. Ranks never rise, so such a bound stays true.
     """

@@ -446,10 +446,10 @@ def test_the_states_and_messages_of_a_hunt_satisfy_the_facts(write, monkeypatch,
             rank[local.me] = protocol.steps.guarded(run, partial(proof.rank.of, local, ()))
             sent.update(letters)
             for value in (*nodes.values(), *sent):  # old messages too, under the present ranks
-                form, integers, _, names = protocol.forms.split(value)
+                skeleton, integers, _, names = protocol.skeletons.split(value)
                 their_ranks = (part for name in names for part in rank[name])
                 vector = [0, *integers, *map(run.places.get, names), *their_ranks]
-                assert not proof.facts[form].admit(vector), value
+                assert not proof.facts[skeleton].admit(vector), value
         assert len(sent) > 3
 
 

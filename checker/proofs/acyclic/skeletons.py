@@ -1,9 +1,9 @@
 """Split a node's state or a message into its shape, integers and node names, and rebuild it.
 
-The shape is called a *form*: `{"n07": (4, True)}` has the form "a dict from name 0 to an integer
-and True". The proof that routes form no loops treats each form separately. A protocol has few
-forms, so the user need declare no types. A form also shows facts such as "the next hop is in the
-table".
+The shape is called a *skeleton*: `{"n07": (4, True)}` has the skeleton "a dict from name 0 to an
+integer and True". The proof that routes form no loops treats each skeleton separately. A protocol
+has few skeletons, so the user need declare no types. A skeleton also shows facts such as "the next
+hop is in the table".
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from roamcheck.nodes.values.identity import attributes
 
 from .symbols import RUN, Int, Spellings, Text, as_text, pin, refuse, spelling
 
-Form = Any  # nested tuples
+Skeleton = Any  # nested tuples
 Path = tuple[Any, ...]
 SETS = (set, frozenset)
 INTEGER = ("int", None, None)
@@ -95,10 +95,10 @@ class Named(NamedTuple):
 
 
 class Parts(NamedTuple):
-    form: Form
+    skeleton: Skeleton
     integers: list[Any]
     paths: list[Path]  # where each integer is stored
-    names: list[str]  # the form refers to node names by their index here
+    names: list[str]  # the skeleton refers to node names by their index here
 
 
 def is_mutable(kind: Any) -> bool:
@@ -112,7 +112,7 @@ def is_frozen(kind: type) -> bool:
     return bool(options and options.frozen and options.eq)
 
 
-class Forms:
+class Skeletons:
     """Splits and rebuilds values. `shared` holds the model's global objects, by `id`."""
 
     def __init__(self, spellings: Spellings, shared: Mapping[int, Any]) -> None:
@@ -124,7 +124,7 @@ class Forms:
         self.slots: dict[type, dict[str, Any]] = {}
 
     def is_unique(self, value: Any) -> bool:
-        """Return whether a form refers to `value` itself, instead of splitting it into parts.
+        """Return whether a skeleton refers to `value` itself, instead of splitting it into parts.
 
         Run-time checks forbid changing such a value.
         """
@@ -143,17 +143,21 @@ class Forms:
 
     def split(self, root: Any, first: Iterable[str] = ()) -> Parts:
         splitter = Splitter(self, first)
-        form = splitter.walk(root, ())
+        skeleton = splitter.walk(root, ())
         # Sets are unordered, so walk them last, when the ordered parts have numbered the names.
         sets = tuple(splitter.members(each) for each in splitter.sets)
-        return Parts((form, sets), splitter.integers, splitter.paths, [*splitter.names])
+        return Parts((skeleton, sets), splitter.integers, splitter.paths, [*splitter.names])
 
     def join(
-        self, form: Form, integers: Iterable[Any], names: Sequence[str], is_symbolic: bool = False
+        self,
+        skeleton: Skeleton,
+        integers: Iterable[Any],
+        names: Sequence[str],
+        is_symbolic: bool = False,
     ) -> Any:
         numbers = iter(integers)
 
-        def build(each: Form) -> Any:
+        def build(each: Skeleton) -> Any:
             tag, kind, parts = each
             if tag == "int":
                 return next(numbers)
@@ -169,7 +173,7 @@ class Forms:
             if tag == "list":
                 return kind[0]([*map(build, parts)], *kind[1:])
             if tag == "set":
-                return kind([*map(build, form[1][parts])])
+                return kind([*map(build, skeleton[1][parts])])
             if tag == "map":
                 return kind[0](*map(build, kind[1:]), {build(k): build(v) for k, v in parts})
             if tag == "everyone":
@@ -177,7 +181,7 @@ class Forms:
                 return kind([AllNames(IN_RANGE)]) if is_real else Everyone(kind)
             return self.fill(object.__new__(kind), {key: build(part) for key, part in parts})
 
-        return build(form[0])
+        return build(skeleton[0])
 
     def fill(self, made: object, stored: Mapping[str, Any]) -> object:
         """Set the `stored` attributes on `made` and return it, bypassing the user's descriptors."""
@@ -194,15 +198,15 @@ class Forms:
         return made
 
     def mutable_parts(self, value: Any) -> list[Any]:
-        """Return the mutable objects in `value`, in the same order for all values of one form."""
+        """Return the mutable objects in `value`, in one order for all values of a skeleton."""
         splitter = Splitter(self, ())
         splitter.walk(value, ())
         return [*splitter.seen.values()]
 
     def copy(self, value: Any, is_symbolic: bool = False) -> Any:
         try:
-            form, integers, _, names = self.split(value)
-            return self.join(form, integers, names, is_symbolic)
+            skeleton, integers, _, names = self.split(value)
+            return self.join(skeleton, integers, names, is_symbolic)
         except MemoryError:
             raise
         except Exception as error:  # hide it from the handler, since a real run may not raise
@@ -210,8 +214,8 @@ class Forms:
 
 
 class Splitter:
-    def __init__(self, forms: Forms, first: Iterable[str]) -> None:
-        self.forms = forms
+    def __init__(self, skeletons: Skeletons, first: Iterable[str]) -> None:
+        self.skeletons = skeletons
         self.names = {name: k for k, name in enumerate(dict.fromkeys(first))}
         self.integers: list[Any] = []
         self.paths: list[Path] = []
@@ -219,26 +223,26 @@ class Splitter:
         self.seen: dict[int, Any] = {}  # the mutable parts, by address
         self.frozen: set[int] = set()  # the addresses of the immutable parts
 
-    def members(self, members: Any) -> Form:
+    def members(self, members: Any) -> Skeleton:
         items = [*plain_iterator(members)]
         if len(items) > 1:
             items.sort(key=self.outline)
         return tuple(sorted([self.walk(item, None) for item in items], key=repr))
 
     def outline(self, member: Any) -> str:
-        """Return a sort key for a set's member, so that equal sets usually get the same form.
+        """Return a sort key for a set's member, so that equal sets usually get the same skeleton.
 
         Any order would be sound.
         """
         if type(member) is Text or type(member) is str:
-            pieces = self.forms.spellings.pieces(spelling(member))
+            pieces = self.skeletons.spellings.pieces(spelling(member))
             return repr((pieces[::2], [self.names.get(name) for name in pieces[1::2]]))
-        return repr(self.forms.split(member, self.names).form)
+        return repr(self.skeletons.split(member, self.names).skeleton)
 
-    def walk(self, value: Any, path: Path | None) -> Form:
-        """Return the form of `value`, and collect its integers and names.
+    def walk(self, value: Any, path: Path | None) -> Skeleton:
+        """Return the skeleton of `value`, and collect its integers and names.
 
-        `path` is None inside a dict key or a set, where integers stay part of the form.
+        `path` is None inside a dict key or a set, where integers stay part of the skeleton.
         """
         kind = type(value)
         if kind is int or kind is Int:
@@ -248,7 +252,7 @@ class Splitter:
             self.paths.append(path)
             return INTEGER
         if kind is str or kind is Text:
-            pieces: list[Any] = self.forms.spellings.pieces(spelling(value))
+            pieces: list[Any] = self.skeletons.spellings.pieces(spelling(value))
             if len(pieces) == 1:
                 return "value", str, pieces[0]
             pieces[1::2] = [self.names.setdefault(name, len(self.names)) for name in pieces[1::2]]
@@ -257,23 +261,23 @@ class Splitter:
             return "value", repr(value), value  # the text tells True from 1.0
         if kind is Everyone or is_all_names(value):
             return "everyone", value.kind if kind is Everyone else kind, None
-        if self.forms.is_unique(value):
-            self.forms.kept[id(value)] = value
+        if self.skeletons.is_unique(value):
+            self.skeletons.kept[id(value)] = value
             return "unique", None, id(value)
         if is_mutable(kind):
             if id(value) in self.seen:
                 refuse(f"two parts of a node or a message share one {kind.__name__}")
             self.seen[id(value)] = value
-        elif id(value) in self.frozen or id(value) in self.forms.shared:
-            self.forms.aliased.add(kind)
+        elif id(value) in self.frozen or id(value) in self.skeletons.shared:
+            self.skeletons.aliased.add(kind)
         else:
             self.frozen.add(id(value))
         return self.walk_parts(value, path)
 
-    def walk_parts(self, value: Any, path: Path | None) -> Form:
+    def walk_parts(self, value: Any, path: Path | None) -> Skeleton:
         kind: Any = type(value)
 
-        def below(key: Any, part: Any) -> Form:
+        def below(key: Any, part: Any) -> Skeleton:
             return self.walk(part, None if path is None else (*path, key))
 
         if kind in SETS:
@@ -289,15 +293,15 @@ class Splitter:
             maker = (kind, below("", value.default_factory)) if kind is defaultdict else (kind,)
             rows = []
             for key, part in value.items():
-                form = self.walk(key, None)
+                walked = self.walk(key, None)
                 rows.append(
-                    (form, below(Named(spelling(key)) if form[0] == "text" else form, part))
+                    (walked, below(Named(spelling(key)) if walked[0] == "text" else walked, part))
                 )
             return "map", maker, tuple(rows)
         if kind in (object, FunctionType) or any(map(is_native, kind.__mro__[:-1])):
             refuse(f"a node or a message holds a value of type {kind.__name__}")
         if (
-            self.forms.has_frozen_nodes
+            self.skeletons.has_frozen_nodes
             and kind.__eq__ is object.__eq__
             and Node not in kind.__mro__
         ):
@@ -318,8 +322,8 @@ def sort_key(member: Any) -> str:
         pieces = run.spellings.pieces(spelling(member))
         names = [*run.places]
         return repr([names.index(each) if each in run.places else each for each in pieces])
-    form, integers, _, names = Forms(run.spellings, {}).split(member, run.places)
-    return repr((form, [*map(pin, integers)], names[len(run.places) :]))
+    skeleton, integers, _, names = Skeletons(run.spellings, {}).split(member, run.places)
+    return repr((skeleton, [*map(pin, integers)], names[len(run.places) :]))
 
 
 def in_fixed_order(members: Any) -> list[Any]:

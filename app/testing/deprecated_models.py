@@ -14,6 +14,7 @@ from typing import Any
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system import T
+from roamcheck.model import interface
 from roamcheck.model.interface import Disabled, Footprint, Model, Step, StepContext, fire
 from roamcheck.model.network import Network
 from roamcheck.model.support.deprecated import Effect, SelectedFootprint
@@ -69,8 +70,11 @@ def adapt_model(model: Model) -> Model:
     if len(set(names)) < len(names):
         raise ModelError(f"{model.name}: property names must be unique, got {', '.join(names)}")
     require_hashable(tuple(model.initial_states), model.name)
+    # Infer the semantics again, since `dataclasses.replace` may have added `idle` to the model.
+    has_idle = model.declares_quiescence
     return replace(
         model,
+        semantics=interface.SCENARIO_SEMANTICS if has_idle else interface.NETWORK_SEMANTICS,
         steps=tuple(adapt_step(model, step) for step in model.steps),
         properties=tuple(replace(prop, violation_persists=False) for prop in model.properties),
     )

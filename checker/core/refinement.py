@@ -24,7 +24,7 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.conflict import Conflict, Duration
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.failures import UserCodeError
-from roamcheck.checker.verdicts.findings import RecordedPath
+from roamcheck.checker.verdicts.recorder import RecordedPath
 from roamcheck.checker.verdicts.verdict import Holds, Mistimed, Progress
 from roamcheck.model.compiler.faults.ticks import (
     FEW_TICKS,
@@ -185,14 +185,14 @@ class Refinement:
         self.settled |= {n: prop for n, prop in result.properties.items() if not prop.undecided}
         raise RebuildWith(scale.as_learned())
 
-    def scale_without_paths(self, findings: Sequence[RecordedPath], model: Model) -> Scale | None:
+    def scale_without_paths(self, paths: Sequence[RecordedPath], model: Model) -> Scale | None:
         """Return a finer scale if a running search has found an impossible path."""
-        for finding in findings:
+        for recorded in paths:
             # Which provisional paths are found depends on the machine's speed. Skip them, so that
             # the scale and the number of states are reproducible.
-            if finding.is_provisional:
+            if recorded.is_provisional:
                 continue
-            if finding.name in self.settled or (moved := finding.moved_to(model)) is None:
+            if recorded.name in self.settled or (moved := recorded.moved_to(model)) is None:
                 continue
             try:
                 build_trace(self.builder.system, model, moved.path, moved.name, engine="")

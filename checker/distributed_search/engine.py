@@ -199,10 +199,10 @@ def count(search: DistributedSearch) -> Counts:
 
 
 def record_violations(search: DistributedSearch) -> dict[str, Counterexample]:
-    """Return the path to each violating state, and record the paths in `search.findings`."""
+    """Return the path to each violating state, and record the paths in `search.recorder`."""
     with defer_interrupts():
         paths = search.counterexamples()
-        search.findings.record(search.model, paths, count(search), are_shortest=True)
+        search.recorder.record(search.model, paths, count(search), are_shortest=True)
     return paths
 
 
@@ -212,10 +212,10 @@ def violation_publisher(search: DistributedSearch) -> Callable[[], None]:
 
     def publish_violations() -> None:
         nonlocal recorded
-        if search.findings.is_awaited and len(search.violations) > recorded:
+        if search.recorder.is_awaited and len(search.violations) > recorded:
             recorded = len(search.violations)
             record_violations(search)
-        search.findings.publish()
+        search.recorder.publish()
 
     return publish_violations
 

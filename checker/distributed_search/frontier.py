@@ -88,7 +88,7 @@ class DistributedSearch:
         """
         model = self.model = replica.model
         self.replica = replica
-        self.findings = replica.context.findings
+        self.recorder = replica.context.recorder
         self.model_factory = model_factory
         self.cluster = cluster
         self.manifest = manifest

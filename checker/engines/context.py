@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar, cast
 
-from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 
 if TYPE_CHECKING:
     from roamcheck.model.compiler.cut_offs import CutOffs
@@ -67,7 +67,7 @@ class SymmetryGroup(Protocol):
 class SearchContext(NamedTuple):
     """The caches, reductions and listeners that a check gives a search. All are optional."""
 
-    findings: Findings = NO_FINDINGS  # receives counterexamples as they are found
+    recorder: PathRecorder = NO_RECORDER  # receives counterexamples as they are found
     # Keeps memo tables and suspended searches. They survive a rebuild that only adds steps.
     cache: Cache = NO_CACHE
     # Receives the Python engine's search, so that its memo tables can be tested afterwards.

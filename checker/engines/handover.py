@@ -142,7 +142,7 @@ def explore_compiled(
 
     If `hand_back_after` is set, the search may raise TooNarrow beyond that depth.
     """
-    context.findings.publish(is_urgent=True)  # the new engine takes time to refind the violations
+    context.recorder.publish(is_urgent=True)  # the new engine takes time to refind the violations
     with defer_interrupts():  # an interrupted import would leave NumPy half loaded
         from .compiled import engine as compiled  # slow to import
         from .compiled.tables.value_table import Memos

@@ -120,7 +120,7 @@ class ReferenceSearch:
         self.pruned: set[State] = set()  # the states that violate the state constraint
         self.admissions = Admissions(context.cut_offs)
         self.liveness = LivenessResult()
-        self.lookout = ListCycleSearch(model, context.findings, first)
+        self.lookout = ListCycleSearch(model, context.recorder, first)
         self.unfair_cycles = self.waiting_cycles = 0  # SCCs, as counted by `count_cycles`
         self.is_reduced = False  # whether a subclass skips steps, and so may miss shortest paths
         self.counterexamples: dict[str, Counterexample] = {}
@@ -247,7 +247,7 @@ class ReferenceSearch:
             results = (self.evaluate(predicate, self.states[i]) for predicate in prop.predicates)
             if violation := next(filter(None, results), None):
                 self.counterexamples[prop.name] = Counterexample(*self.path(i), None, violation)
-                self.context.findings.record(
+                self.context.recorder.record(
                     self.model, self.counterexamples, self.counts(), not self.is_reduced
                 )
                 if self.first and is_outcome_decided(self.model, self.counterexamples):
@@ -269,7 +269,7 @@ class ReferenceSearch:
         """Check the liveness properties on the subgraph of `states`, which must be expanded."""
         if states and any(prop.kind in LIVENESS for prop in self.model.properties):
             self.liveness = check_liveness(
-                ListGraph(self, states), self.context.findings, is_constrained=bool(self.pruned)
+                ListGraph(self, states), self.context.recorder, is_constrained=bool(self.pruned)
             )
 
     # ---- limits and progress ----
@@ -295,7 +295,7 @@ class ReferenceSearch:
             self.lookout.finish(self)
             return replace(self.result(complete=False, interrupted=False), stopped=stopped)
         except RebuildModel:  # save the counts, in case the restarted search times out sooner
-            self.context.findings.record(self.model, {}, self.counts())
+            self.context.recorder.record(self.model, {}, self.counts())
             raise
         except StepFailed as failed:
             return self.result(complete=False, interrupted=False, failed=failed)
@@ -326,7 +326,7 @@ class ReferenceSearch:
             raise MemoryError
         if limit and resident() > limit:
             raise MemoryError
-        self.context.findings.publish()
+        self.context.recorder.publish()
         if observe is not None:
             count = len(self.states)
             observe(Progress(count, sum(self.fired), count - i, self.depth(i), seconds))

@@ -21,7 +21,7 @@ from roamcheck.checker.engines.liveness.properties import LIVENESS
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
     Counterexample,
@@ -268,19 +268,19 @@ class RunLedger:
         *,
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
-        findings: Findings = NO_FINDINGS,
+        recorder: PathRecorder = NO_RECORDER,
         graph: LazyGraph | None = None,
         stop_at: frozenset[str] = frozenset(),
     ) -> None:
         """Allow `seconds` in total. A counterexample to a property in `stop_at` ends the search.
 
-        `observe` receives progress reports, and `findings` the counterexamples as they are found.
+        `observe` receives progress reports, and `recorder` the counterexamples as they are found.
         """
         self.model = model
         self.graph = graph or LazyGraph(model, ())
         self.seconds = seconds
         self.observe = observe
-        self.findings = findings
+        self.recorder = recorder
         self.stop_at = stop_at
         # Property names by index, including the built-in no_exception.
         self.names = {**dict(enumerate(p.name for p in model.properties)), EXCEPTION: NO_EXCEPTION}
@@ -297,7 +297,7 @@ class RunLedger:
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
-        self._has_news = True  # unpublished findings may remain from before a rebuild
+        self._has_news = True  # unpublished paths may remain from before a rebuild
 
     @property
     def max_runs(self) -> int | None:
@@ -352,11 +352,11 @@ class RunLedger:
         if self.seconds_left <= 0:
             raise StopSampling
         is_due = monotonic() >= self._next_report
-        # Publish findings only when needed. Publishing reads the processor time, which can take
+        # Publish paths only when needed. Publishing reads the processor time, which can take
         # longer than a run.
         if is_due or self._has_news:
             self._has_news = False
-            self.catching(self.findings.publish)
+            self.catching(self.recorder.publish)
         self.show_progress()
 
     def show_progress(self, activity: str = "") -> None:
@@ -410,7 +410,7 @@ class RunLedger:
                     found_length=max(found_length or 0, path.length),
                 )
                 counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
-                self.findings.record(self.model, {name: path}, counts)
+                self.recorder.record(self.model, {name: path}, counts)
                 self._has_news = True
         self.pending -= run.violations.keys()
 
@@ -427,7 +427,7 @@ class Sampler(RunLedger):
         max_steps: int = 200,
         seconds: float | None = None,
         observe: Callable[[SamplingProgress], None] | None = None,
-        findings: Findings = NO_FINDINGS,
+        recorder: PathRecorder = NO_RECORDER,
         graph: LazyGraph | None = None,
         stop_at: frozenset[str] = frozenset(),
     ) -> None:
@@ -439,7 +439,7 @@ class Sampler(RunLedger):
             model,
             seconds=seconds,
             observe=observe,
-            findings=findings,
+            recorder=recorder,
             graph=graph or LazyGraph(model, measures),
             stop_at=stop_at,
         )

@@ -11,7 +11,7 @@ from roamcheck.app.cli.reporter import Reporter
 from roamcheck.checker.core.results import early
 from roamcheck.checker.engines import auto, handover, reference
 from roamcheck.checker.explorer import sampler
-from roamcheck.checker.verdicts.findings import Findings
+from roamcheck.checker.verdicts.recorder import PathRecorder
 from support.commands import roamcheck
 from support.endings import COMMAND, closing
 from support.fault_traces import pair
@@ -251,13 +251,13 @@ def test_first_reports_the_violation_only_once(run, impatient):
 
 
 def test_path_that_does_not_replay_is_not_reported(run, impatient, monkeypatch):
-    record = Findings.record
+    record = PathRecorder.record
 
     def record_wrong_path(findings, model, paths, *arguments):
         cut = {name: replace(path, steps=path.steps[:-1]) for name, path in paths.items()}
         record(findings, model, cut, *arguments)
 
-    monkeypatch.setattr(Findings, "record", record_wrong_path)
+    monkeypatch.setattr(PathRecorder, "record", record_wrong_path)
     process = run("check")
     assert (process.returncode, process.stderr) == (1, "")
 

@@ -1,12 +1,12 @@
 """Confirm a counterexample by repeating it with real ints in place of symbolic counters.
 
-The search runs on a *twin* of the model, whose counters (such as sequence numbers) are symbolic.
-The twin has finitely many states, but may allow impossible paths.
+The search runs on a *symbolic model*, whose counters (such as sequence numbers) are symbolic.
+The symbolic model has finitely many states, but may allow impossible paths.
 
 A path is a list of indices into `model.steps`. One *action*, such as "deliver from a to b", has a
 step for each message that it can pick and each result that the handler can give. Messages and
 results are sorted by value, so their order may differ between the two models. We therefore try the
-twin's index first, and then the other steps of the same action.
+symbolic model's index first, and then the other steps of the same action.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from roamcheck.model.compiler.steps import action_of
 from roamcheck.model.interface import Disabled, Model, Property, State, StepKey, fire
 from roamcheck.nodes.errors import HandlerError
 
-# How often to repeat a cycle. The real counters may need a few turns to get as far apart as the
-# symbolic ones.
-TURNS = 6
+# How often to repeat a cycle. The real counters may need a few iterations to get as far apart as
+# the symbolic ones.
+ITERATIONS = 6
 MAX_DETOURS = 5_000  # the most states tried off the path; beyond that the verdict is unknown
 MAX_JUDGED_CYCLES = 100  # the most real cycles that are tested for the violation
 
@@ -67,11 +67,11 @@ def real_runs(
 
 
 def real_path(model: Model, prop: Property, path: Counterexample) -> Counterexample | None:
-    """Return a counterexample or witness in `model` that takes the actions of the twin's `path`."""
+    """Return a counterexample or witness in `model` with the actions of the symbolic `path`."""
     cycle = () if path.loop is None else path.steps[path.loop :]
     space = ReferenceSpace(model)
     judged = 0
-    for start, steps, states in real_runs(model, path.initial, path.steps + cycle * TURNS):
+    for start, steps, states in real_runs(model, path.initial, path.steps + cycle * ITERATIONS):
         extra = len(steps) - path.length
         if extra < 0 or (cycle and extra % len(cycle)):
             continue
@@ -85,7 +85,7 @@ def real_path(model: Model, prop: Property, path: Counterexample) -> Counterexam
 
 
 def real_failure(model: Model, failed: StepFailed) -> StepFailed | None:
-    """Return an exception that `model` raises after the same actions as its twin."""
+    """Return an exception that `model` raises after the same actions as its symbolic model."""
     for start, steps, states in real_runs(model, failed.initial, failed.steps):
         if len(steps) < len(failed.steps):
             continue

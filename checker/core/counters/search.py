@@ -1,11 +1,12 @@
 """Search a model with unbounded counters, keeping more detail until the verdicts are certain.
 
-The search runs on a *twin* of the model, which renumbers counters (such as sequence numbers) to
+The search runs on a *symbolic model*, which renumbers counters (such as sequence numbers) to
 have finitely many states. It keeps their order, and some further detail, such as small differences.
 The amount of detail, the *resolution*, is raised in two cases:
 
 * An operation in the user's code needs more detail. The current search is then discarded.
-* A counterexample of the twin cannot be repeated with ints. The other verdicts remain valid.
+* A counterexample of the symbolic model cannot be repeated with ints. The other verdicts remain
+  valid.
 
 If no resolution would do (a *refusal*), a limited search with ints can still find a violation.
 """
@@ -26,7 +27,7 @@ from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
-from roamcheck.checker.verdicts.findings import Findings
+from roamcheck.checker.verdicts.recorder import PathRecorder
 from roamcheck.checker.verdicts.verdict import (
     COUNTERS,
     Counterexample,
@@ -46,7 +47,7 @@ from roamcheck.nodes.errors import EngineSetupError, RebuildModel, UsageError
 
 from .memoized import NormalMemoizedSearch
 from .real_paths import real_failure, real_path
-from .twin import Inexact, Twin
+from .symbolic_model import Inexact, SymbolicModel
 
 # The state limit for the search with ints, unless the user has set one. It is low because nearly
 # every new state runs a handler.
@@ -64,7 +65,7 @@ class CounterSearch:
         self.engine = engine
         self.options = options
         self.has_own_limit = has_own_limit  # whether the user has limited the states
-        self.twin = Twin(builder, Ledger())
+        self.symbolic = SymbolicModel(builder, Ledger())
         self.refusal: str | None = None
         self.given_up: set[str] = set()  # the properties that no resolution has decided
         self.followed: dict[tuple[str, Counterexample], Counterexample | None] = {}
@@ -72,9 +73,9 @@ class CounterSearch:
     def explore(
         self, model: Model, progress: Observer | None, context: SearchContext
     ) -> Exploration:
-        """Search the twin, and return verdicts whose paths are valid in `model`.
+        """Search the symbolic model, and return verdicts whose paths are valid in `model`.
 
-        The counts of states are the twin's.
+        The counts of states are the symbolic model's.
         """
         if not self.engine.is_local or self.options.checkpoint is not None:
             option = "--checkpoint" if self.engine.is_local else f"--engine {self.engine.name}"
@@ -84,19 +85,19 @@ class CounterSearch:
         self.followed.clear()
         decided: dict[str, Verdict] = {}
         while self.refusal is None:
-            if (found := self.search_twin(model, progress, context.findings)) is None:
+            if (found := self.search_symbolic(model, progress, context.recorder)) is None:
                 continue
-            real = self.with_real_paths(found, model, context.findings)
+            real = self.with_real_paths(found, model, context.recorder)
             real = replace(real, verdicts={**real.verdicts, **decided})
             is_failure_unreal = found.failed is not None and real.failed is None
             unconfirmed = {name for name, v in real.verdicts.items() if v is UNCONFIRMED}
             is_doubtful = is_failure_unreal or bool(unconfirmed)
             is_over = self.options.first and is_outcome_decided(model, real.paths)
             is_over = is_over or real.interrupted or real.failed is not None
-            if is_doubtful and not is_over and (ledger := self.twin.ledger.sharpened()):
+            if is_doubtful and not is_over and (ledger := self.symbolic.ledger.sharpened()):
                 final = Holds | Unreachable | Violated | Reachable
                 decided = {name: v for name, v in real.verdicts.items() if isinstance(v, final)}
-                self.twin = Twin(self.builder, ledger)
+                self.symbolic = SymbolicModel(self.builder, ledger)
             elif found.failed is not None and is_failure_unreal:
                 self.refuse(found.failed.cause)
             elif (
@@ -107,43 +108,43 @@ class CounterSearch:
                 # Unconfirmed properties must not stop the search for the other properties.
                 self.given_up |= unconfirmed
             else:
-                self.builder.reviewer = self.twin
-                model.exceeded_bounds.update(self.twin.model.exceeded_bounds)
+                self.builder.reviewer = self.symbolic
+                model.exceeded_bounds.update(self.symbolic.model.exceeded_bounds)
                 return replace(
                     real, reductions=(COUNTERS,), notes=(*real.notes, *self.notes(real.complete))
                 )
         return self.explore_ints(model, progress, context, self.refusal)
 
-    def search_twin(
-        self, model: Model, progress: Observer | None, findings: Findings
+    def search_symbolic(
+        self, model: Model, progress: Observer | None, recorder: PathRecorder
     ) -> Exploration | None:
-        """Search the twin once. Return None if it had to be refined or given up."""
-        twin = self.twin
-        ledger = twin.ledger
-        own = Findings()
-        own.listener = partial(self.pass_on, own, model, findings)
+        """Search the symbolic model once. Return None if it had to be refined or given up."""
+        symbolic = self.symbolic
+        ledger = symbolic.ledger
+        own = PathRecorder()
+        own.listener = partial(self.pass_on, own, model, recorder)
 
-        is_reporting = False  # true inside a callback, whose exceptions are not the twin's
+        is_reporting = False  # true inside a callback, whose exceptions are not the model's
 
         def observe(report: Progress) -> None:
             nonlocal is_reporting
             is_reporting = True
             with counting(None):  # both callbacks may run the model with ints
-                findings.publish()
+                recorder.publish()
                 if progress is not None:
                     progress(report)
             is_reporting = False
 
         try:
-            twin.follow(model)
+            symbolic.follow(model)
             with counting(ledger):
                 found = self.run_engine(observe, own)
                 if found.failed is not None and not model.semantics.is_failure(found.failed.cause):
                     raise found.failed.cause
-                twin.builder.verify()  # it may run handlers
+                symbolic.builder.verify()  # it may run handlers
             if found.interrupted and not ledger.is_exact:
                 raise KeyboardInterrupt
-            twin.require_exact()
+            symbolic.require_exact()
         except (RebuildModel, MemoryError, UsageError, EngineSetupError):
             raise
         except Exception as error:  # a real bug in the model will raise again with ints
@@ -154,9 +155,9 @@ class CounterSearch:
             elif ledger.is_exact:
                 self.refuse(error)
             else:
-                self.twin = Twin(self.builder, ledger.refined())
+                self.symbolic = SymbolicModel(self.builder, ledger.refined())
             return None
-        # A search that ends early leaves some paths only in the findings.
+        # A search that ends early leaves some paths only in the recorder.
         kept = {
             f.name: (Reachable if f.is_witness else Violated)(f.path)
             for f in own.found
@@ -169,16 +170,16 @@ class CounterSearch:
         place = getattr(error, "place", None) or "the model"
         self.refusal = f"with a renumbered counter, {place} raises {summarize(error)}"
 
-    def run_engine(self, progress: Observer | None, findings: Findings) -> Exploration:
-        twin = self.twin
+    def run_engine(self, progress: Observer | None, recorder: PathRecorder) -> Exploration:
+        symbolic = self.symbolic
         properties = [
             replace(p, required=False) if p.name in self.given_up else p
-            for p in twin.model.properties
+            for p in symbolic.model.properties
         ]
-        model = replace(twin.model, properties=tuple(properties))
+        model = replace(symbolic.model, properties=tuple(properties))
         first = dispatch.stops_at_first(self.builder, model, self.options)
         options = replace(self.options, first=first, reduce=False)
-        context = twin.builder.context._replace(findings=findings, form=twin.form)
+        context = symbolic.builder.context._replace(recorder=recorder, form=symbolic.form)
         limits = options.max_states, options.max_depth, first
         if isinstance(self.engine, ReferenceEngine):
             return NormalReferenceSearch(model, *limits, context).explore(progress)
@@ -197,39 +198,43 @@ class CounterSearch:
             observe=progress,
         )
 
-    def pass_on(self, own: Findings, model: Model, findings: Findings, is_urgent: bool) -> None:
-        """Copy the twin's paths from `own` to `findings`, if they can be repeated with ints."""
-        ledger = self.twin.ledger
-        self.twin.require_exact()
+    def pass_on(
+        self, own: PathRecorder, model: Model, recorder: PathRecorder, is_urgent: bool
+    ) -> None:
+        """Copy the symbolic paths from `own` to `recorder`, if they can be repeated with ints."""
+        ledger = self.symbolic.ledger
+        self.symbolic.require_exact()
         with counting(None):
-            for finding in own.found:
-                real = self.confirmed(finding.name, finding.path, model, findings)
-                # The twin has reached a state by a path that is impossible with ints. Its search
-                # may never end from there, so raise the resolution at once.
-                if real is None and finding.is_shortest and (sharper := ledger.sharpened()):
+            for recorded in own.found:
+                real = self.confirmed(recorded.name, recorded.path, model, recorder)
+                # The symbolic model has reached a state by a path that is impossible with ints. Its
+                # search may never end from there, so raise the resolution at once.
+                if real is None and recorded.is_shortest and (sharper := ledger.sharpened()):
                     ledger.needs = sharper.has
                     raise Inexact
 
     def confirmed(
-        self, name: str, path: Counterexample, model: Model, findings: Findings
+        self, name: str, path: Counterexample, model: Model, recorder: PathRecorder
     ) -> Counterexample | None:
-        """Repeat a path of the twin with ints, and return the real path or None.
+        """Repeat a path of the symbolic model with ints, and return the real path or None.
 
-        A real path also goes into `findings`, so that it survives an aborted check.
+        A real path also goes into `recorder`, so that it survives an aborted check.
         """
         if (name, path) not in self.followed:
             prop = next(prop for prop in model.properties if prop.name == name)
             real = self.followed[name, path] = real_path(model, prop, path)
             if real is not None:
-                findings.record(model, {name: real}, are_provisional=True)
+                recorder.record(model, {name: real}, are_provisional=True)
         return self.followed[name, path]
 
     @never_forced()
-    def with_real_paths(self, found: Exploration, model: Model, findings: Findings) -> Exploration:
+    def with_real_paths(
+        self, found: Exploration, model: Model, recorder: PathRecorder
+    ) -> Exploration:
         verdicts = dict(found.verdicts)
         not_shortest = set(found.not_shortest)
         for name, path in found.paths.items():
-            if (real := self.confirmed(name, path, model, findings)) is None:
+            if (real := self.confirmed(name, path, model, recorder)) is None:
                 verdicts[name] = UNCONFIRMED
                 continue
             verdicts[name] = (Reachable if isinstance(verdicts[name], Reachable) else Violated)(
@@ -259,7 +264,7 @@ class CounterSearch:
         return replace(found, verdicts=verdicts, notes=(*found.notes, note))
 
     def notes(self, is_complete: bool) -> list[str]:
-        gap, modulus, floor, _ = self.twin.ledger.has
+        gap, modulus, floor, _ = self.symbolic.ledger.has
         kept = ["their order"]
         if gap > 1:
             kept.append(f"gaps below {gap}")
@@ -273,11 +278,11 @@ class CounterSearch:
             notes = [f"counters of any size are covered, since only {relevant} {verb}"]
         else:
             notes = [f"counters were renumbered, keeping only {relevant}"]
-        if floor and not is_complete and (places := self.twin.ledger.earlier_rises):
+        if floor and not is_complete and (places := self.symbolic.ledger.earlier_rises):
             notes.append(f"{places[-1]} needs those values, which multiplies the states")
         if not self.options.reduce:
             notes.append("--no-reduction still renumbers them; at_most makes them plain ints")
-        if self.twin.shares_fairness:
+        if self.symbolic.shares_fairness:
             notes.append(
                 Fact("assumes", "for fairness, messages that differ only in counters are one")
             )

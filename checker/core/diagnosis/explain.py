@@ -11,7 +11,7 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.counters.twin import network_with_numbers
+from roamcheck.checker.core.counters.symbolic_model import network_with_numbers
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import build_trace

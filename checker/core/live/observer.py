@@ -65,7 +65,7 @@ class Observer:
         self.leads_to = self.by_kind[PropertyKind.LEADS_TO]
         self.awaits_rest = bool(self.quiescent) or any(map(self.by_kind.get, FINAL_KINDS))
         self.seeks_cycles = any(map(self.by_kind.get, CYCLE_KINDS))
-        self.plans: dict[tuple[type, ...], tuple[list[list[Group]], list[str]]] = {}
+        self.groupings: dict[tuple[type, ...], tuple[list[list[Group]], list[str]]] = {}
         self.asserting: set[str] = set()  # the properties that pass by returning None
         self.reset()
 
@@ -117,12 +117,12 @@ class Observer:
 
     def begin(self, state: Any) -> None:
         self.kinds = tuple([state[slot].node.kind for slot in self.slots])
-        if self.kinds not in self.plans:
-            self.plans[self.kinds] = self.plan(state)
-        self.groups, self.general = self.plans[self.kinds]
+        if self.kinds not in self.groupings:
+            self.groupings[self.kinds] = self.grouping(state)
+        self.groups, self.general = self.groupings[self.kinds]
         self.reads_only_nodes = not (self.general or self.seeks_cycles)
 
-    def plan(self, state: Any) -> tuple[list[list[Group]], list[str]]:
+    def grouping(self, state: Any) -> tuple[list[list[Group]], list[str]]:
         """Return the groups that read each node, and the properties without instances."""
         groups: dict[tuple[int, ...], Group] = {}
         general = []

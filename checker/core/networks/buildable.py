@@ -29,8 +29,8 @@ class BuildableNetwork(System):
     # Why `Network.symmetric` is not used; None if it is.
     symmetry_obstacle: str | None = field(default=ONLY_CHECK, kw_only=True)
     pairing: NodeBinding = field(default=NodeBinding.DISTINCT, kw_only=True)
-    # Whether `when_quiescent` is checked on endless cycles, not quiescent states; see `unrest.py`.
-    seeks_unrest: bool = field(default=False, kw_only=True)
+    # Whether `when_quiescent` is checked on endless cycles, not at rest; see `livelock.py`.
+    seeks_livelock: bool = field(default=False, kw_only=True)
     # Whether the network's graph was picked by a search over many graphs. If so, warnings about the
     # graph are left to that search.
     has_drawn_graph: bool = field(default=False, kw_only=True)

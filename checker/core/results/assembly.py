@@ -8,7 +8,7 @@ from dataclasses import replace
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.findings import path_to_failure
+from roamcheck.checker.verdicts.recorder import path_to_failure
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.checker.verdicts.verdict import (

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.findings import Findings, RecordedPath
+from roamcheck.checker.verdicts.recorder import PathRecorder, RecordedPath
 from roamcheck.checker.verdicts.verdict import Unconfirmed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
@@ -47,20 +47,20 @@ class Announcer:
     def __init__(
         self,
         builder: ModelBuilder,
-        findings: Findings,
+        recorder: PathRecorder,
         listener: ViolationListener,
         engine: str,
         seed: int | None = None,
     ) -> None:
         """Create an announcer. `engine` and `seed` are recorded in each trace as its origin."""
         self.builder = builder
-        self.findings = findings
+        self.recorder = recorder
         self.listener = listener
         self.engine = engine
         self.seed = seed
         self.began = monotonic()
         self.began_cpu = process_time()
-        self.examined = 0  # how many paths of `findings.found` have been examined
+        self.examined = 0  # how many paths of `recorder.found` have been examined
         self.confirmed: set[str] = set()  # the names of the properties
         self.waiting: list[EarlyViolation] = []  # confirmed, and not yet passed on
 
@@ -80,9 +80,9 @@ class Announcer:
             return
         # Ignore helper properties that a search adds, such as a scenario's premises.
         names = {NO_EXCEPTION, *(prop.name for prop in model.properties)}
-        for finding in self.findings.found[self.examined :]:
-            if finding.name in names and self.is_wanted(finding.name) and not finding.is_witness:
-                self.confirm(finding, model)
+        for recorded in self.recorder.found[self.examined :]:
+            if recorded.name in names and self.is_wanted(recorded.name) and not recorded.is_witness:
+                self.confirm(recorded, model)
             self.examined += 1
         if self.waiting:
             violations = self.waiting
@@ -94,11 +94,11 @@ class Announcer:
         is_required = system.is_required(name) or name in system.selected
         return is_required and name not in self.confirmed
 
-    def confirm(self, finding: RecordedPath, model: Model) -> None:
-        """Queue the finding if it replays on `model`. Raises ModelError, RebuildModel."""
+    def confirm(self, recorded: RecordedPath, model: Model) -> None:
+        """Queue the path if it replays on `model`. Raises ModelError, RebuildModel."""
         from .replay import build_trace
 
-        if (moved := finding.moved_to(model)) is None:
+        if (moved := recorded.moved_to(model)) is None:
             return
         # Check first that the user's code is pure: changing a global, say, can fake a violation.
         self.builder.verify()
@@ -109,4 +109,4 @@ class Announcer:
             )
         except ReplayMismatch:
             return
-        self.add(EarlyViolation(finding.name, trace, finding.states))
+        self.add(EarlyViolation(recorded.name, trace, recorded.states))

@@ -1,8 +1,8 @@
 """Add to a check's result the counterexamples and witnesses that any of its searches found.
 
 A check may run several searches, and the last need not find every path again. So each search
-records its paths as *findings* (`verdicts/findings.py`). A finding counts only if it replays on the
-latest model.
+records its paths (`verdicts/recorder.py`). A recorded path counts only if it replays on the latest
+model.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError
-from roamcheck.checker.verdicts.findings import Findings, RecordedPath
+from roamcheck.checker.verdicts.recorder import PathRecorder, RecordedPath
 from roamcheck.checker.verdicts.verdict import Exploration, Reachable, Unknown, Violated, path_of
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
@@ -22,24 +22,24 @@ if TYPE_CHECKING:
 
 
 @never_forced()
-def with_findings(
-    exploration: Exploration, findings: Findings, system: TraceSource, model: Model
+def with_recorded_paths(
+    exploration: Exploration, recorder: PathRecorder, system: TraceSource, model: Model
 ) -> Exploration:
     """Return `exploration`, updated with each recorded path that is new or shorter and replays."""
     verdicts = dict(exploration.verdicts)
     not_shortest = set(exploration.not_shortest)
-    for finding in sorted(findings.found, key=lambda f: (f.path.length, not f.is_shortest)):
-        name = finding.name
+    for recorded in sorted(recorder.found, key=lambda f: (f.path.length, not f.is_shortest)):
+        name = recorded.name
         # Ignore helper properties that a search adds, such as a scenario's premises.
         if name not in verdicts and name != NO_EXCEPTION:
             continue
         if name in verdicts and (own := path_of(verdicts[name])) is not None:
-            rank = (finding.path.length, not finding.is_shortest)
+            rank = (recorded.path.length, not recorded.is_shortest)
             if (own.length, name in not_shortest) <= rank:
                 continue
-            if finding.is_provisional and path_of(exploration.verdicts[name]) is not None:
+            if recorded.is_provisional and path_of(exploration.verdicts[name]) is not None:
                 continue
-        if (confirmed := confirm(finding, system, model)) is None:
+        if (confirmed := confirm(recorded, system, model)) is None:
             continue
         verdicts[name] = (Reachable if confirmed.is_witness else Violated)(confirmed.path)
         if confirmed.is_shortest:
@@ -49,11 +49,11 @@ def with_findings(
     return replace(exploration, verdicts=verdicts, not_shortest=frozenset(not_shortest))
 
 
-def confirm(finding: RecordedPath, system: TraceSource, model: Model) -> RecordedPath | None:
-    """Return the finding as a path through `model`, or None if it does not replay there."""
+def confirm(recorded: RecordedPath, system: TraceSource, model: Model) -> RecordedPath | None:
+    """Return the recorded path as a path through `model`, or None if it does not replay there."""
     from .replay import build_trace
 
-    if (moved := finding.moved_to(model)) is None:
+    if (moved := recorded.moved_to(model)) is None:
         return None
     try:
         build_trace(system, model, moved.path, moved.name, engine="")
@@ -62,11 +62,11 @@ def confirm(finding: RecordedPath, system: TraceSource, model: Model) -> Recorde
     return moved
 
 
-def aborted_search(findings: Findings, model: Model) -> Exploration:
+def aborted_search(recorder: PathRecorder, model: Model) -> Exploration:
     """Return a stand-in for the result of a search that an error or Ctrl-C has aborted."""
     unfinished = Unknown("the search did not finish")
     return Exploration(
-        counts=findings.counts,
+        counts=recorder.counts,
         verdicts={prop.name: unfinished for prop in model.properties},
         complete=False,
         interrupted=False,

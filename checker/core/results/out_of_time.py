@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from roamcheck.checker.core.system import DESCRIPTION_KEYS, System
 from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
-from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Holds, Unknown, Unreachable
 
@@ -45,24 +45,24 @@ def result_in_time(
     system: System,
     engine: str,
     search: Callable[[], Result],
-    findings: Findings = NO_FINDINGS,
+    recorder: PathRecorder = NO_RECORDER,
 ) -> Result:
     """Run `search` under the time limit. If it has no result in time, return `NothingDecided`.
 
     Time may run out during a rebuild of the model, or soon after the search has restarted. The
-    result then has the counts of the largest search, which `findings` has kept.
+    result then has the counts of the largest search, which `recorder` has kept.
     """
     began = monotonic()
     try:
         result = in_time(limit, search)
     except TimeLimitReached:
         why = f"{limit} was reached before the search had a result"
-        names = system.selected or findings.properties
+        names = system.selected or recorder.properties
         properties = {name: PropertyResult(Unknown(why)) for name in names}
         stats = Stats(complete=False, seconds=monotonic() - began)
         result = NothingDecided(system, engine, properties, stats, doubt=why)
         result = partial_verdict(result, limit)
-    counts = findings.counts
+    counts = recorder.counts
     if not limit.has_stopped or result.stats.complete or counts.states <= result.stats.states:
         return result
     stats = replace(

@@ -95,7 +95,7 @@ def classify_cycles(
         edges = EdgeArrays.from_list(len(states), columns)
         termination = replace(model, properties=properties)
         final = ArrayGraph(termination, [], states.rows, edges, depth, path)
-        liveness = check_liveness(final, search.context.findings)
+        liveness = check_liveness(final, search.context.recorder)
     return Cycles(
         unfair=int(np.count_nonzero(is_spent[first] & ~is_fair)),
         waiting=int(np.count_nonzero(is_waiting)),

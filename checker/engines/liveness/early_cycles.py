@@ -18,7 +18,7 @@ from functools import partial
 from time import process_time
 from typing import TypeAlias
 
-from roamcheck.checker.verdicts.findings import NO_FINDINGS, Findings
+from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 from roamcheck.checker.verdicts.verdict import is_outcome_decided
 from roamcheck.model.interface import Model
 
@@ -39,17 +39,17 @@ LAST_LOOKS_CPU_SECONDS = 2.0  # for looks after a search is stopped, while the u
 class EarlyCycleSearch:
     """Decides when one search looks for cycles, and records what it finds."""
 
-    def __init__(self, model: Model, findings: Findings, first: bool) -> None:
+    def __init__(self, model: Model, recorder: PathRecorder, first: bool) -> None:
         """Set up the schedule of looks. With `first`, a violation that is found may end the search.
 
         To keep that end reproducible, looks are then scheduled by state counts only, not by CPU
         time.
         """
-        self.findings = findings
+        self.recorder = recorder
         self.first = first
         # Take no looks if the environment has a limited number of moves. Termination is then
         # required only after the last move, and judging that needs the whole graph.
-        is_wanted = (first or findings is not NO_FINDINGS) and not model.semantics.has_move_budget
+        is_wanted = (first or recorder is not NO_RECORDER) and not model.semantics.has_move_budget
         self.sought = {p.name for p in model.properties if p.kind in LIVENESS and is_wanted}
         self.found: set[str] = set()
         self.is_decided = False  # whether the search should end
@@ -72,7 +72,7 @@ class EarlyCycleSearch:
         if starts_level and expanded >= max(LONG_SEARCH_STATES, LAG * self.next_size):
             return True
         now = process_time()
-        if self.first or now - self.findings.began < QUIET_CPU_SECONDS:
+        if self.first or now - self.recorder.began < QUIET_CPU_SECONDS:
             return False
         return self.spent + 2 * self.latest_cost <= CPU_SHARE * (now - self.began)
 
@@ -80,8 +80,8 @@ class EarlyCycleSearch:
         """Check the first `size` states, for the properties that have no counterexample yet."""
         began = process_time()
         graph = graph_of(size)
-        paths = check_liveness(graph, NO_FINDINGS, skipped=self.found).counterexamples
-        self.findings.record(graph.model, paths, are_provisional=True)
+        paths = check_liveness(graph, NO_RECORDER, skipped=self.found).counterexamples
+        self.recorder.record(graph.model, paths, are_provisional=True)
         self.found.update(paths)
         self.is_decided = self.first and is_outcome_decided(graph.model, self.found)
         self.seen = size

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from roamcheck.checker.core.networks.unrest import unrest_warning
+from roamcheck.checker.core.networks.livelock import livelock_warning
 from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.predicates.properties import declared_properties
@@ -35,7 +35,7 @@ class RunReview:
         self.goals = [n for n, kind in self.kinds.items() if kind is PropertyKind.REACHABILITY]
 
     def facts(self, run: FastRun | SearchedRun, unjudged: Iterable[str]) -> RunFacts:
-        warnings = {name: unrest_warning(self.system, name) for name in run.false_in_cycle}
+        warnings = {name: livelock_warning(self.system, name) for name in run.false_in_cycle}
         warnings |= {each.warning.label: each.warning for each in run.refusals if each.warning}
         hops = [*run.hops.items()] if isinstance(run, SearchedRun) else []
         hops += run.exercise.hops.items() if run.exercise else ()

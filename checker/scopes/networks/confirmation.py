@@ -25,7 +25,7 @@ from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import STORED_NAME
 from roamcheck.checker.support.winding_up import shrinking
-from roamcheck.checker.verdicts.findings import path_to_failure
+from roamcheck.checker.verdicts.recorder import path_to_failure
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed, Violated
 from roamcheck.model.compiler.budget import RENEW, BudgetCost

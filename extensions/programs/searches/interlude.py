@@ -61,12 +61,12 @@ class Interlude:
 
     def around(self, model: Model, explore: Callable[[], Exploration]) -> Exploration:
         """Return `explore()`, which is suspended for the levels once it has done enough work."""
-        findings = self.check.findings
+        recorder = self.check.recorder
         if self.awaits_levels and self.work >= WORK_BEFORE_LEVELS:
             self.run_levels()
         driver = self.driver
         if driver and (driver.is_interrupted or (self.options.first and driver.has_violation)):
-            return replace(aborted_search(findings, model), interrupted=driver.is_interrupted)
+            return replace(aborted_search(recorder, model), interrupted=driver.is_interrupted)
         nodes = self.builder.class_nodes
         assert isinstance(nodes, ProgramNodes)
         table = nodes.table
@@ -75,7 +75,7 @@ class Interlude:
             exploration = explore()
         finally:
             table.before_step = None
-        findings.record(model, {}, exploration.counts)
+        recorder.record(model, {}, exploration.counts)
         return exploration
 
     def may_miss_delays(self, result: Result) -> bool:

@@ -25,7 +25,7 @@ from roamcheck.checker.core.results.assembly import failure_of
 from roamcheck.checker.core.results.kept import aborted_search, confirm
 from roamcheck.checker.engines.context import SearchContext
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.findings import RecordedPath
+from roamcheck.checker.verdicts.recorder import RecordedPath
 from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
@@ -55,7 +55,7 @@ class OverlapsLast:
         self.builder = check.builder
         self.engine = check.engine
         self.options = check.options
-        self.findings = check.findings
+        self.recorder = check.recorder
         self.turn: int | None = FIRST_TURN  # in states; None once only the full search is left
         self.simple: NetworkBuilder | None = None  # of the model without overlaps
         self.simple_for: object = None  # the full model's compiler when `simple` was copied
@@ -77,8 +77,8 @@ class OverlapsLast:
         while self.turn is not None:
             simple_model, simple = self.search_without_overlaps(self.turn, progress)
             # Leave every verdict unknown, since a search without overlaps proves nothing.
-            # Violations reach the report through `findings`, where `record_paths` puts them.
-            outcome = replace(aborted_search(self.findings, model), counts=simple.counts)
+            # Violations reach the report through `recorder`, where `record_paths` puts them.
+            outcome = replace(aborted_search(self.recorder, model), counts=simple.counts)
             if simple.interrupted or simple.stopped is not None:
                 return replace(outcome, interrupted=simple.interrupted, stopped=simple.stopped)
             if found := violations(simple_model, simple):
@@ -173,7 +173,7 @@ class OverlapsLast:
                 RecordedPath(name, moved, model, is_shortest=False), self.builder.system, model
             )
         }
-        self.findings.record(model, confirmed)
+        self.recorder.record(model, confirmed)
         return bool(confirmed)
 
 

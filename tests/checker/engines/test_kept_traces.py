@@ -15,7 +15,7 @@ from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.liveness.properties import Refutation
 from roamcheck.checker.engines.memoized.partial_order import attempt
 from roamcheck.checker.engines.symmetry.applicability import SymmetryUnavailable
-from roamcheck.checker.verdicts.findings import RecordedPath
+from roamcheck.checker.verdicts.recorder import RecordedPath
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
@@ -287,7 +287,7 @@ def test_recorded_path_that_does_not_replay_is_dropped(monkeypatch):
     def mislabel(builder, model, *args):
         exploration = explore(builder, model, *args)
         context = args[-1]
-        context.findings.record(model, {"refunded": exploration.paths["charged"]})
+        context.recorder.record(model, {"refunded": exploration.paths["charged"]})
         return exploration
 
     monkeypatch.setattr(dispatch, "explore", mislabel)

@@ -20,7 +20,7 @@ from roamcheck.checker.engines.liveness import lasso, protocol_cycles
 from roamcheck.checker.engines.liveness.region import FairRegion
 from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.verdicts import verdict as verdicts
-from roamcheck.checker.verdicts.findings import Findings
+from roamcheck.checker.verdicts.recorder import PathRecorder
 from roamcheck.checker.verdicts.verdict import (
     Counterexample,
     Exploration,
@@ -529,10 +529,10 @@ def test_rebuild_outside_a_step_keeps_the_count_of_states() -> None:
         if progress.states > 5:
             raise RebuildModel
 
-    findings = Findings()
+    recorder = PathRecorder()
     with pytest.raises(RebuildModel):
-        explore(counter(30), observe=rebuild, context=SearchContext(findings))
-    assert findings.counts.states > 5
+        explore(counter(30), observe=rebuild, context=SearchContext(recorder))
+    assert recorder.counts.states > 5
 
 
 def test_interrupt_during_cycle_detection_leaves_liveness_unknown(

@@ -36,7 +36,7 @@ def actual(network, **options):
 
     observers = {"always": [*network.always, reachable], "at_rest": [*network.at_rest, quiescent]}
     # The second search, for cycles that never rest, would show the observer further states.
-    with patch("roamcheck.checker.core.networks.unrest.open_to_doubt", return_value=[]):
+    with patch("roamcheck.checker.core.networks.livelock.open_to_doubt", return_value=[]):
         result = check(replace(network, **observers), **options)
     verdicts = {name: result[name].status for name in result}
     return {**verdicts, **seen, "bounded": result["reachable"].bounded}

@@ -97,7 +97,7 @@ class ReducedSearch(ReferenceSearch):
         self, complete: bool, interrupted: bool, failed: StepFailed | None = None
     ) -> Exploration:
         """Return the pass's result, which is incomplete if the pass learned a new dependency."""
-        self.context.findings.record_failure(
+        self.context.recorder.record_failure(
             self.model, failed
         )  # recorded now, since the caller may discard this result
         complete = complete and self.sets.version == self.initial_version

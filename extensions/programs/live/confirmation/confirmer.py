@@ -177,7 +177,7 @@ class Confirmer:
         self.unconfirmed[lead.name] = self.verdict_of(
             lead, "the search was interrupted before that was confirmed"
         )
-        announce = self.ledger.findings.on_unconfirmed
+        announce = self.ledger.recorder.on_unconfirmed
         if announce is not None and not self.is_goal(lead.name):
             announce([self.verdict_of(lead, "that is not confirmed yet")])
 

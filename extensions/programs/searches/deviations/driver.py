@@ -39,8 +39,8 @@ from roamcheck.checker.explorer.sampler import (
 from roamcheck.checker.explorer.search import decisive_properties, with_discoveries
 from roamcheck.checker.support.forks import WorkerDied
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.verdicts.findings import Findings
 from roamcheck.checker.verdicts.levels import Levels
+from roamcheck.checker.verdicts.recorder import PathRecorder
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Progress, Unknown, Verdict, Violated
 from roamcheck.model.interface import Model
@@ -112,10 +112,10 @@ class Driver:
         self.learned: Learned | None = None  # the model's configuration when the search (re)started
         self.steps_left = inf  # a caller may lower this to save time for other searches
         self.leads = Leads()
-        self.findings = Findings(on_unconfirmed=on_violation)
+        self.recorder = PathRecorder(on_unconfirmed=on_violation)
         self.announcer = None
         if on_violation is not None and not first:
-            self.announcer = Announcer(builder, self.findings, on_violation, ENGINE)
+            self.announcer = Announcer(builder, self.recorder, on_violation, ENGINE)
         # The results of all turns so far. `found` includes suspected and unconfirmed failures.
         self.found: dict[str, PropertyResult] = {}
         self.disagreements: tuple[str, ...] = ()
@@ -219,12 +219,12 @@ class Driver:
         self, model: Model, seconds: float | None, skipped: Collection[str]
     ) -> RunLedger:
         if self.announcer is not None:
-            self.findings.listener = partial(self.announcer.announce, model)
+            self.recorder.listener = partial(self.announcer.announce, model)
         ledger = RunLedger(
             model,
             seconds=seconds,
             observe=self.show_progress,
-            findings=self.findings,
+            recorder=self.recorder,
             stop_at=decisive_properties(self.builder.system, model) if self.first else frozenset(),
         )
         ledger.pending -= {index for index, name in ledger.names.items() if name in skipped}
@@ -396,7 +396,7 @@ class Driver:
     # ---- results ---------------------------------------------------------------------------------
 
     def result_of(self, ledger: RunLedger, ending: Ending) -> Result:
-        self.findings.publish(is_urgent=True)  # now, since the caller's search may take long
+        self.recorder.publish(is_urgent=True)  # now, since the caller's search may take long
         verdicts = found_verdicts(ledger, ending)
         result = make_result(self.builder, ENGINE, ledger.model, verdicts, Stats(complete=False))
         return with_discoveries(result, ledger)

@@ -7,8 +7,7 @@ from random import Random
 import pytest
 
 from roamcheck import ALL, Inject, Network, Node, check, counter
-from roamcheck.checker.core.counters import memoized
-from roamcheck.checker.core.counters import twin as twins
+from roamcheck.checker.core.counters import memoized, symbolic_model
 from roamcheck.checker.core.networks.loading import load_network
 from roamcheck.checker.engines.compiled.engine import invariants_only
 from roamcheck.checker.engines.compiled.graphs import recording
@@ -309,10 +308,10 @@ def missed_forms(resolution, seed):
     builder = load_network(chase, {}).builder()
 
     def compare(model):
-        twin = twins.Twin(builder, Ledger(resolution))
-        twin.follow(model)
-        with counting(twin.ledger):
-            search = RenumberingSearch(invariants_only(twin.model), twin.form)
+        symbolic = symbolic_model.SymbolicModel(builder, Ledger(resolution))
+        symbolic.follow(model)
+        with counting(symbolic.ledger):
+            search = RenumberingSearch(invariants_only(symbolic.model), symbolic.form)
             search.initialize()
             search.run(None)
             seen = set()
@@ -339,10 +338,10 @@ def test_random_runs_with_ints_visit_only_forms_that_were_seen(gap, modulus):
 
 
 def test_forms_are_missed_if_no_number_moves_into_an_open_gap(monkeypatch):
-    normal_forms = twins.normal_forms
+    normal_forms = symbolic_model.normal_forms
 
     def only_the_most_open(points, ledger):
         return [max(normal_forms(points, ledger), key=lambda form: max(form.values()))]
 
-    monkeypatch.setattr(twins, "normal_forms", only_the_most_open)
+    monkeypatch.setattr(symbolic_model, "normal_forms", only_the_most_open)
     assert missed_forms(Resolution(3, 2), seed=3)

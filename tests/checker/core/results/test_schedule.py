@@ -203,7 +203,7 @@ def echoes(**options):
     ],
 )
 def test_cycle_is_repeated_until_it_closes_or_ends(rerun, monkeypatch, options, status):
-    monkeypatch.setattr(schedule, "MAX_ROUNDS", 10)
+    monkeypatch.setattr(schedule, "MAX_ITERATIONS", 10)
     result = rerun(echoes(), echoes(**options))
     assert result.status == status
     assert (result.trace.loop_start is not None) == (status == "remains")

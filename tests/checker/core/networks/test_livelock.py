@@ -7,7 +7,7 @@ import pytest
 import roamcheck as api
 from roamcheck import ALL, IN_RANGE, Heal, LinkDown, LinkUp, Network, Node, Partition, counter
 from roamcheck.checker.core import check_network as check
-from roamcheck.checker.core.networks import unrest
+from roamcheck.checker.core.networks import livelock
 from roamcheck.model.classes import lowering
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
@@ -199,13 +199,13 @@ def test_only_a_cycle_without_moves_needs_the_second_search(monkeypatch, retry, 
 
 @pytest.mark.parametrize("limit", [{"max_states": 2}, {"max_depth": 1}])
 def test_a_part_of_the_states_rules_out_no_cycle(monkeypatch, limit):
-    monkeypatch.setattr(unrest, "is_acyclic", Mock(side_effect=AssertionError))
+    monkeypatch.setattr(livelock, "is_acyclic", Mock(side_effect=AssertionError))
     assert not api.check(nagging("ignored"), **limit).stats.complete
 
 
 def test_an_interrupted_look_for_cycles_keeps_the_result(monkeypatch):
     states = api.check(nagging("heard")).stats.states
-    monkeypatch.setattr(unrest, "check_time_limit", Mock(side_effect=KeyboardInterrupt))
+    monkeypatch.setattr(livelock, "check_time_limit", Mock(side_effect=KeyboardInterrupt))
     result = api.check(nagging("heard"))
     assert (result.stats.interrupted, result.stats.states) == (True, states)
     assert not result.passes_strict

@@ -1,8 +1,8 @@
-"""Build a copy of a model (its *twin*) in which unbounded counters have finitely many states.
+"""Build the *symbolic model*: a copy in which unbounded counters have finitely many states.
 
-In the twin, each counter, such as a sequence number, is a symbolic `Number` that is renumbered
-after every step. A `Ledger` says how much detail is kept, and records when the user's code needs
-more.
+In the symbolic model, each counter, such as a sequence number, is a symbolic `Number` that is
+renumbered after every step. A `Ledger` says how much detail is kept, and records when the user's
+code needs more.
 
 The exact value of a counter is forgotten. A `Point` stores what is still known, such as a lower
 bound.
@@ -34,14 +34,15 @@ from roamcheck.nodes.warning_codes import CodedWarning
 
 
 class Inexact(Exception):
-    """An operation on a counter had no certain answer, so the twin's states mean nothing."""
+    """An operation on a counter had no certain answer, so the symbolic states mean nothing."""
 
 
-class Twin(Review):
+class SymbolicModel(Review):
     """The symbolic copy of the model that `original` builds, for one `Ledger`.
 
-    The twin runs the handlers, so it also supplies the warnings about them (a `Review`). A new
-    ledger needs a new twin, because a memoized call would not report again what detail it needs.
+    The symbolic model runs the handlers, so it also supplies the warnings about them (a `Review`).
+    A new ledger needs a new symbolic model, because a memoized call would not report again what
+    detail it needs.
     """
 
     model: Model
@@ -69,7 +70,7 @@ class Twin(Review):
         self.form = NormalForm(renumbering=renumbering)
 
     def follow(self, real: Model) -> None:
-        """Build the twin of the model `real`. Both then have the same steps at the same indices."""
+        """Build the symbolic copy of `real`. Both then have the same steps at the same indices."""
         if real.layout is not self.followed:
             self.builder.discard_model()
             self.followed = real.layout

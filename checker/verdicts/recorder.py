@@ -61,7 +61,7 @@ class RecordedPath:
 
 
 @record()
-class Findings:
+class PathRecorder:
     """What the searches of a check have recorded."""
 
     found: list[RecordedPath] = field(default_factory=list)
@@ -117,14 +117,14 @@ class Findings:
             self.listener(is_urgent)
 
 
-class NoFindings(Findings):
-    """A `Findings` that records nothing, for callers that need only the search's own result."""
+class NullRecorder(PathRecorder):
+    """A `PathRecorder` that records nothing, for callers that need only the search's own result."""
 
     def record(self, *arguments: object, **keywords: object) -> None:
         return
 
 
-NO_FINDINGS = NoFindings()
+NO_RECORDER = NullRecorder()
 
 
 def path_to_failure(failed: StepFailed) -> Counterexample:

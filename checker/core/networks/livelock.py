@@ -1,4 +1,4 @@
-"""Warn if a `when_quiescent` property is false in an endless execution, where it is never tested.
+"""Warn if a `when_quiescent` property is false in a *livelock*: an endless, never quiescent cycle.
 
 A state is *quiescent* if no protocol step can change it. Suppose that linked nodes exchange beacons
 forever. Then only states without links are quiescent, so "neighbours agree" holds in all of them,
@@ -46,7 +46,7 @@ UNSEEN, ON_PATH, DONE = range(3)  # a state's status in the depth-first search
 Search = Callable[[System, EngineOptions], Result]
 
 
-def unrest_warning(system: System, name: str) -> CodedWarning:
+def livelock_warning(system: System, name: str) -> CodedWarning:
     return CodedWarning(
         Code.FALSE_IN_CYCLE,
         f"{system.label(name)} is false in a cycle that is never quiescent, where when_quiescent"
@@ -56,7 +56,7 @@ def unrest_warning(system: System, name: str) -> CodedWarning:
     )
 
 
-def with_unrest_warnings(result: Result, options: EngineOptions, search: Search) -> Result:
+def with_livelock_warnings(result: Result, options: EngineOptions, search: Search) -> Result:
     """Warn of each `when_quiescent` property that is not violated, but is false in a cycle."""
     system = result.system
     stats = result.stats
@@ -71,7 +71,7 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
     limits = EngineOptions(
         max_states=min(most, options.max_states or most), max_depth=options.max_depth, audit=0
     )
-    system = replace(system, seeks_unrest=True, symmetry_obstacle=ONLY_CHECK)
+    system = replace(system, seeks_livelock=True, symmetry_obstacle=ONLY_CHECK)
     try:
         found, is_complete = false_in_cycles(system, names, limits, search)
     except KeyboardInterrupt as cause:
@@ -83,7 +83,7 @@ def with_unrest_warnings(result: Result, options: EngineOptions, search: Search)
     if is_likely and not is_complete and not found:
         note = f"cycles that are never quiescent were sought in {limits.max_states:,} states only"
         stats = replace(stats, notes=(*stats.notes, note))
-    warnings = (unrest_warning(system, name) for name in found)
+    warnings = (livelock_warning(system, name) for name in found)
     return replace(result, stats=stats, warnings=(*result.warnings, *warnings))
 
 

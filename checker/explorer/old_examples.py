@@ -2,7 +2,7 @@
 
 Each is a Hypothesis example: a record of random choices. It reproduces its run only if this file
 draws those choices in the same order, so the draws must not change. Those releases searched in
-*rounds*. Each round ended at a new violation, and has a folder of its own.
+*stages*. Each stage ended at a new violation, and has a folder of its own.
 """
 
 from __future__ import annotations
@@ -48,8 +48,8 @@ def stored_key(key: bytes) -> bytes:
     return STORED_DIGEST + key[len(STORED_DIGEST) :]
 
 
-class RoundDatabase(ExampleDatabase):
-    """The examples of one round, under keys that do not depend on roamcheck's source.
+class StageDatabase(ExampleDatabase):
+    """The examples of one stage, under keys that do not depend on roamcheck's source.
 
     Hypothesis starts each key with a digest of the test function's source, so any edit of that
     function would hide the examples that users have stored.
@@ -69,25 +69,25 @@ class RoundDatabase(ExampleDatabase):
         self.files.delete(stored_key(key), value)
 
 
-class EndRound(KeyboardInterrupt):
+class EndStage(KeyboardInterrupt):
     """Ends a Hypothesis test at once. An ordinary failure would be rerun and explained first."""
 
 
 def retry_old_examples(folder: Path, sampler: Sampler, live: LiveRuns | None) -> None:
     """Replay the stored examples, and delete those that no longer fail. Raises StopSampling."""
-    for database in rounds(folder):
+    for database in stages(folder):
         retry_on_graph(database, sampler)
     if live is not None:
-        for database in rounds(folder / "live"):
+        for database in stages(folder / "live"):
             retry_on_live_objects(database, live)
 
 
-def rounds(folder: Path) -> Iterator[RoundDatabase]:
+def stages(folder: Path) -> Iterator[StageDatabase]:
     folders = (folder / f"round-{number}" for number in count(1))
-    return map(RoundDatabase, takewhile(Path.is_dir, folders))
+    return map(StageDatabase, takewhile(Path.is_dir, folders))
 
 
-def retry_on_live_objects(database: RoundDatabase, live: LiveRuns) -> None:
+def retry_on_live_objects(database: StageDatabase, live: LiveRuns) -> None:
     def weigh(run: bytes, rng: Random) -> Periods:
         bits = cycle(run[:WEIGHT_BITS])
         weights = (WEIGHTS_BY_BITS[4 * bit + 2 * next(bits) + next(bits)] for bit in bits)
@@ -100,7 +100,7 @@ def retry_on_live_objects(database: RoundDatabase, live: LiveRuns) -> None:
         database.delete(STORED_DIGEST, run)
 
 
-def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
+def retry_on_graph(database: StageDatabase, sampler: Sampler) -> None:
     @st.composite
     def runs(draw: st.DrawFn) -> SampledRun:
         return sampler.add(draw_run, draw, sampler)
@@ -109,10 +109,10 @@ def retry_on_graph(database: RoundDatabase, sampler: Sampler) -> None:
     @nestable_given(runs())
     def retry(run: SampledRun) -> None:
         if run.violations:
-            raise EndRound
+            raise EndStage
 
     # Hypothesis raises SkipTest or Unsatisfiable if no stored example fits the model.
-    with suppress(EndRound, SkipTest, Unsatisfiable):
+    with suppress(EndStage, SkipTest, Unsatisfiable):
         retry()
 
 

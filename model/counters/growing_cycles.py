@@ -1,12 +1,12 @@
 """Prove that a sequence of steps can repeat forever, although it raises some numbers each time.
 
 A counterexample to liveness is normally a cycle of states. If a sequence number grows in each
-*turn* (one pass through the steps), no state recurs, so the repetition needs a proof.
+*iteration* (one pass through the steps), no state recurs, so the repetition needs a proof.
 
-The proof is by induction. An int n that a turn raises by d is replaced by a symbolic `Number`, n +
-d * k, which is its value at the start of any turn k. The steps are then run on this symbolic state.
-They can repeat forever if they add d to each Number again, and no comparison on the way depends on
-k. The model need not declare a `counter` for this.
+The proof is by induction. An int n that an iteration raises by d is replaced by a symbolic
+`Number`, n + d * k, which is its value at the start of any iteration k. The steps are then run on
+this symbolic state. They can repeat forever if they add d to each Number again, and no comparison
+on the way depends on k. The model need not declare a `counter` for this.
 """
 
 from __future__ import annotations
@@ -51,17 +51,17 @@ class ProofLedger(Ledger):
 
 def can_grow(model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
     """Return whether `steps`, from `first` to `last`, can repeat forever while ints grow."""
-    turn = partial(take_turn, model, steps, first)
-    return repeats_with_growth(first, last, turn, partial(with_sorted_channels, model))
+    iteration = partial(run_iteration, model, steps, first)
+    return repeats_with_growth(first, last, iteration, partial(with_sorted_channels, model))
 
 
 def repeats_with_growth(
     first: State,
     last: State,
-    turn: Callable[[State], State | None],
+    iteration: Callable[[State], State | None],
     arranged: Callable[[State], State] = tuple,
 ) -> bool:
-    """Return whether `turn`, which leads from `first` to `last`, can repeat forever as ints grow.
+    """Return whether `iteration`, from `first` to `last`, can repeat forever as ints grow.
 
     `arranged` re-sorts the parts of a state whose order depends on their values.
     """
@@ -74,9 +74,9 @@ def repeats_with_growth(
     ledger = ProofLedger(Resolution(modulus=modulus, floor=0, watched=Watched.TABLES))
     try:
         with counting(ledger):
-            numbers = [in_every_turn(family, old, new) for old, new in pairs]
+            numbers = [in_every_iteration(family, old, new) for old, new in pairs]
             start = arranged(replacing(numbers).rewrite(tuple(first)))
-            end = ledger.run(turn, start)
+            end = ledger.run(iteration, start)
             raised = {(f, rate, n): (f, rate, n + rate) for f, rate, n in numbers_in(start)}
             is_back = end is not None and is_same(tuple(end), arranged(renumbered(start, raised)))
             return is_back and ledger.is_exact
@@ -86,13 +86,13 @@ def repeats_with_growth(
         return False
 
 
-def in_every_turn(family: str, old: int, new: int) -> Any:
+def in_every_iteration(family: str, old: int, new: int) -> Any:
     if new < old:
         return -number_at((family, old - new, -old))
     return old if new == old else number_at((family, new - old, old))
 
 
-def in_first_turn(value: Any) -> Any:
+def in_first_iteration(value: Any) -> Any:
     return SlotRewriter(lambda number: number._formula.known).rewrite(value)
 
 
@@ -111,12 +111,12 @@ def raises(predicate: Predicate, state: State) -> bool:
     return False
 
 
-def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> State | None:
+def run_iteration(model: Model, steps: Sequence[Step], real: Any, state: State) -> State | None:
     """Run `steps` on the symbolic `state`, and return the result, or None if the proof fails.
 
     `real` is the same state with plain ints, and both must advance alike. Liveness predicates,
     constraints and fairness classes (`duties`) are evaluated too, so that their comparisons are
-    also checked for every turn.
+    also checked for every iteration.
     """
     judged = [
         p for each in model.properties if each.kind in JUDGED_ON_CYCLES for p in each.predicates
@@ -128,7 +128,7 @@ def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> S
         pending = pending_duties(model, state)
         if len(pending) != len(pending_duties(model, real)):
             return None
-        duties.update((identity(duty), identity(in_first_turn(duty))) for duty in pending)
+        duties.update((identity(duty), identity(in_first_iteration(duty))) for duty in pending)
         duty = duty_of(step, real)
         real = successor(model, step, real)
         # Outcomes and unordered messages are sorted by value, so the symbolic state may need
@@ -136,16 +136,16 @@ def take_turn(model: Model, steps: Sequence[Step], real: Any, state: State) -> S
         for other in (step, *(each for each in model.steps if each.action == step.action)):
             after = successor(model, other, state)
             if isinstance(after, Disabled) or not is_same(
-                in_first_turn(duty_of(other, state)), duty
+                in_first_iteration(duty_of(other, state)), duty
             ):
                 continue
-            if real == with_sorted_channels(model, in_first_turn(after)):
+            if real == with_sorted_channels(model, in_first_iteration(after)):
                 state = after
                 break
         else:
             return None
-    # `duties` holds the steps' fairness classes, which were judged only on the first turn. Reject
-    # the proof if two classes are equal in that turn, but differ later.
+    # `duties` holds the steps' fairness classes, which were judged only on the first iteration.
+    # Reject the proof if two classes are equal in that iteration, but differ later.
     return state if len(duties) == len({first for _, first in duties}) else None
 
 

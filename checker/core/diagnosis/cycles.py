@@ -4,8 +4,8 @@ A uniformly random run hardly ever repeats a sequence of steps. So after a rando
 run picks its steps by fixed priorities, or round-robin. If the model's control flow has finitely
 many states, the steps then become periodic, even as the data grows.
 
-The cycle is then *pumped*: executed again and again. Each repetition is a *round*. The model is
-proved infinite only if a round leaves the nodes unchanged and the queues longer, as in the
+The cycle is then *pumped*: executed again and again. Each repetition is an *iteration*. The model
+is proved infinite only if an iteration leaves the nodes unchanged and the queues longer, as in the
 Karp-Miller construction. A growing counter may have a distant bound, so its growth is reported but
 proves nothing.
 """
@@ -45,15 +45,15 @@ BATCHES = 4
 RUNS_PER_BATCH = 16
 MAX_RANDOM_START = 24  # steps
 CHECKPOINTS = (16, 32, 64, 128, 256, 512, 1024)  # the lengths at which a run is tested for a period
-FIRST_ROUNDS = 12
-MAX_ROUNDS = 1_024  # enough to hit a limit of 1,000, which users' code may well have
-# Fewer rounds are no evidence of growth, unless the state has become too large to go on.
-MIN_ROUNDS = 100
+FIRST_ITERATIONS = 12
+MAX_ITERATIONS = 1_024  # enough to hit a limit of 1,000, which users' code may well have
+# Fewer iterations are no evidence of growth, unless the state has become too large to go on.
+MIN_ITERATIONS = 100
 MAX_ADDED_SIZE = 20_000  # a value that doubles in every step must not exhaust the memory
 # The most connections from a node to one peer. Each adds steps to the model, and forces a rebuild.
 MAX_CONNECTIONS = 24
 STEPS_PER_SIZE_TEST = 4  # measuring the size of a state is slow
-ROUNDS_PER_SIZE_TEST = 32
+ITERATIONS_PER_SIZE_TEST = 32
 SIZE_PER_STEP = 1_000  # measuring a state of this size is charged as one step
 STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
 # CPU time is limited too, since a handler may get much slower as its node grows, for example with a
@@ -86,14 +86,14 @@ class Budget:
 
 @dataclass(frozen=True)
 class Candidate:
-    """A cycle of steps that has enlarged the state for a few rounds, but is not yet confirmed."""
+    """A cycle of steps that has enlarged the state for a few iterations, but is unconfirmed."""
 
     stem: Execution  # the path to the cycle's first state
     steps: tuple[int, ...]
-    states: list[State]  # the state before each round, and after the last round
+    states: list[State]  # the state before each iteration, and after the last iteration
     part: GrownPart
     is_endless: bool
-    rounds: tuple[int, ...] = ()  # the steps of all rounds, if the rounds differ
+    iterations: tuple[int, ...] = ()  # the steps of all iterations, if the iterations differ
 
     @property
     def key(self) -> tuple[frozenset[int], str]:
@@ -101,7 +101,7 @@ class Candidate:
 
 
 class BriefPresenter(NodePresenter):
-    """Describes a step with only the kind of its message, since the content may vary by round."""
+    """Describes a step with only its message's kind, since the content may vary by iteration."""
 
     def headline(self, step: TraceStep) -> str:
         if step.action == "act" and not isinstance(step.message, str):
@@ -129,7 +129,7 @@ class CycleSearch:
         self.run_length = 0  # the steps of the current run
         self.has_open_run = False  # whether a run or a cycle was given up before its end
         self.bounded: set[tuple[frozenset[int], str]] = set()  # keys of cycles that stopped growing
-        self.growth: Execution | None = None  # some rounds of the cycle that `run` has returned
+        self.growth: Execution | None = None  # some iterations of the cycle that `run` has returned
 
     def run(
         self, keep: Callable[[Diagnosis], None] | None = None
@@ -137,7 +137,7 @@ class CycleSearch:
         """Return (a growing cycle, 0), or else (None, the number of sample runs that ended).
 
         The number is 0 if too few runs ended, or a run was given up. `keep` is called with an early
-        result: the first cycle that grows for `MIN_ROUNDS`.
+        result: the first cycle that grows for `MIN_ITERATIONS`.
         """
         for _ in range(BATCHES if self.starts else 0):
             candidates = []
@@ -146,7 +146,7 @@ class CycleSearch:
                     candidate = self.sample(takes_turns=number % 2 == 1, neglects=number % 4 == 0)
                     if candidate:
                         candidates.append(candidate)
-                    if candidate and keep and (early := self.confirm(candidate, MIN_ROUNDS)):
+                    if candidate and keep and (early := self.confirm(candidate, MIN_ITERATIONS)):
                         keep(Diagnosis(early))
                         keep = None
             except OutOfSteps:  # the last run was cut short, which matters if it was unusually long
@@ -155,7 +155,7 @@ class CycleSearch:
             for candidate in candidates:
                 if candidate.key in self.bounded:
                     continue
-                if found := self.confirm(candidate, MAX_ROUNDS):
+                if found := self.confirm(candidate, MAX_ITERATIONS):
                     return found, 0
                 if self.budget.steps < 0:
                     return None, 0
@@ -257,7 +257,7 @@ class CycleSearch:
         if {*actions} == {"tick"}:
             return None
         states = [self.tables.state(rows[middle + offset])]
-        if not self.pump(loop, states, FIRST_ROUNDS, self.budget):
+        if not self.pump(loop, states, FIRST_ITERATIONS, self.budget):
             return None
         if (part := self.grown(states)) is None:
             return None
@@ -267,10 +267,10 @@ class CycleSearch:
         return found if found.is_endless or found.key not in self.bounded else None
 
     def renumbered_candidate(self, steps: list[int], rows: list[Row]) -> Candidate | None:
-        """Return a growing cycle that uses a different connection in each round, or None.
+        """Return a growing cycle that uses a different connection in each iteration, or None.
 
-        Such a cycle cannot be pumped, since each connection has its own steps. So the rounds are
-        taken from the run itself, once it exceeds `MAX_CONNECTIONS`.
+        Such a cycle cannot be pumped, since each connection has its own steps. So the iterations
+        are taken from the run itself, once it exceeds `MAX_CONNECTIONS`.
         """
         if self.parts.most_connections(self.tables.state(rows[-1])) <= MAX_CONNECTIONS:
             return None
@@ -284,20 +284,24 @@ class CycleSearch:
         initial = self.model.initial_states.index(self.tables.state(rows[0]))
         stem = Execution(tuple(steps[:start]), initial)
         loop = tuple(steps[start : start + period])
-        return Candidate(stem, loop, states, part, is_endless=False, rounds=tuple(steps[start:]))
+        return Candidate(
+            stem, loop, states, part, is_endless=False, iterations=tuple(steps[start:])
+        )
 
-    def pump(self, loop: Sequence[int], states: list[State], rounds: int, budget: Budget) -> bool:
-        """Repeat `loop`, and append the state after each round to `states`.
+    def pump(
+        self, loop: Sequence[int], states: list[State], iterations: int, budget: Budget
+    ) -> bool:
+        """Repeat `loop`, and append the state after each iteration to `states`.
 
-        Return False if a round cannot be completed or leads to an earlier state. Return True after
-        `rounds` rounds in all, or sooner if the state gets too large.
+        Return False if an iteration cannot be completed or leads to an earlier state. Return True
+        after `iterations` iterations in all, or sooner if the state gets too large.
         """
         state = states[-1]
         seen = {*states}
         if self.is_too_large(state):
             return True
         with self.tolerating_errors():
-            while len(states) <= rounds:
+            while len(states) <= iterations:
                 for index in loop:
                     budget.spend(1)
                     after = fire(self.model, self.model.steps[index], state)
@@ -311,7 +315,10 @@ class CycleSearch:
                 if self.parts.most_connections(state) > MAX_CONNECTIONS:
                     break
                 # Explosive growth shows early, so later tests may be further apart.
-                if len(states) < ROUNDS_PER_SIZE_TEST or len(states) % ROUNDS_PER_SIZE_TEST == 0:
+                if (
+                    len(states) < ITERATIONS_PER_SIZE_TEST
+                    or len(states) % ITERATIONS_PER_SIZE_TEST == 0
+                ):
                     size = self.parts.size(state)
                     budget.spend(size // SIZE_PER_STEP)
                     if size > self.max_size:
@@ -327,27 +334,27 @@ class CycleSearch:
                 return part
         return None
 
-    def confirm(self, candidate: Candidate, max_rounds: int) -> GrowingCycle | None:
+    def confirm(self, candidate: Candidate, max_iterations: int) -> GrowingCycle | None:
         """Pump a candidate further. Return it as a `GrowingCycle`, or None if its growth ends."""
         states = [*candidate.states]
         part: GrownPart | None = candidate.part
         if not candidate.is_endless:
             # Pumping has its own budget, since the sample runs may have spent all steps.
-            granted = max(4 * MAX_ROUNDS, 2 * MIN_ROUNDS * len(candidate.steps))
+            granted = max(4 * MAX_ITERATIONS, 2 * MIN_ITERATIONS * len(candidate.steps))
             allowance = replace(self.budget, steps=granted)
-            most = min(max_rounds, diagnosis_of(network_runtime(self.network)).max_rounds)
+            most = min(max_iterations, diagnosis_of(network_runtime(self.network)).max_iterations)
             try:
                 goes_on = self.pump(candidate.steps, states, most, allowance)
             except OutOfSteps:
-                goes_on = len(states) > MIN_ROUNDS
+                goes_on = len(states) > MIN_ITERATIONS
                 self.has_open_run = True
             self.budget.steps -= granted - allowance.steps
             part = self.grown(states) if goes_on else None
         if part is None:
             self.bounded.add(candidate.key)
             return None
-        rounds = candidate.rounds or candidate.steps * min(len(states) - 1, MIN_ROUNDS)
-        self.growth = replace(candidate.stem, steps=candidate.stem.steps + rounds)
+        iterations = candidate.iterations or candidate.steps * min(len(states) - 1, MIN_ITERATIONS)
+        self.growth = replace(candidate.stem, steps=candidate.stem.steps + iterations)
         steps = self.executed(candidate.steps, states[0])
         sentences = tuple(in_words(steps))
         found = GrowingCycle(
@@ -387,7 +394,7 @@ class CycleSearch:
         return replace(found, advice=advice, fixes=lines)
 
     def executed(self, loop: Sequence[int], state: State) -> list[TraceStep]:
-        """Execute one round of `loop`, which must be possible, and return its trace steps."""
+        """Execute one iteration of `loop`, which must be possible, and return its trace steps."""
         presenter = BriefPresenter(describe=self.parts.message_kind, network=self.network)
         steps = []
         for number, index in enumerate(loop, 1):
@@ -398,27 +405,29 @@ class CycleSearch:
         return steps
 
     def is_endless(self, loop: Sequence[int], states: Sequence[State]) -> bool:
-        """Return whether these rounds prove that the cycle can be repeated forever.
+        """Return whether these iterations prove that the cycle can be repeated forever.
 
-        They do if only queues change, and each round is sure to receive the same messages as the
-        last. A constraint spoils the proof, since it could exclude a longer queue. So does a clock
-        tick, since it makes waiting messages overdue.
+        They do if only queues change, and each iteration is sure to receive the same messages as
+        the last. A constraint spoils the proof, since it could exclude a longer queue. So does a
+        clock tick, since it makes waiting messages overdue.
         """
         if self.model.constraints or any(is_tick(self.model.steps[index]) for index in loop):
             return False
-        last_round = self.executed(loop, states[-2])
+        last_iteration = self.executed(loop, states[-2])
         for slot, values in enumerate(zip(*states[len(states) // 2 :], strict=True)):
             if all(is_same(values[0], value) for value in values):
                 continue
-            if slot not in self.parts.queues or not self.only_piles_up(slot, values, last_round):
+            if slot not in self.parts.queues or not self.only_piles_up(
+                slot, values, last_iteration
+            ):
                 return False
         return True
 
     def only_piles_up(self, slot: Slot, queues: Sequence[Any], steps: list[TraceStep]) -> bool:
         """Return whether a queue grows in a way that can go on forever.
 
-        Each round must add the same messages, and find the same messages to receive. `queues` has
-        the queue's content after each round, and `steps` is the last round.
+        Each iteration must add the same messages, and find the same messages to receive. `queues`
+        has the queue's content after each iteration, and `steps` is the last iteration.
         """
         contents = [[*map(identity, queue)] for queue in queues]
         counts = [*map(Counter, contents)]
@@ -426,7 +435,7 @@ class CycleSearch:
         if not gain or any(before + gain != after for before, after in pairwise(counts)):
             return False
         taken = [identity(s.before[slot][0]) for s in steps if s.step.footprint.takes == slot]  # type: ignore[index]  # a queue
-        if taken:  # the queued messages must repeat the sequence that a round takes
+        if taken:  # the queued messages must repeat the sequence that an iteration takes
             return all(item == wanted for item, wanted in zip(contents[-1], cycle(taken)))
         is_unordered = self.network.order == "any"
         return is_unordered or all(new[: len(old)] == old for old, new in pairwise(contents))

@@ -1,6 +1,6 @@
 """Describe what keeps growing in a model's state, to explain why a search does not end.
 
-Growth is measured over *rounds*, the repetitions of a cycle of steps. `RuntimeDiagnosis` lets a
+Growth is measured over *iterations*, the repetitions of a cycle of steps. `RuntimeDiagnosis` lets a
 special kind of node, such as an asyncio program, add its own measurements and advice.
 """
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 @dataclass(frozen=True, slots=True)
 class GrownPart:
     name: str
-    adds: str | None = None  # what each round adds, such as "2 items"
+    adds: str | None = None  # what each iteration adds, such as "2 items"
     queue: Slot | None = None  # its slot, if it is a queue that got longer
     advice: str | None = None  # replaces the general advice on how to stop the growth
     path: str | None = None  # if the part is an attribute, its path, such as "a.log"
@@ -48,12 +48,12 @@ class RuntimeDiagnosis:
         return maxsize
 
     @property
-    def max_rounds(self) -> int:
+    def max_iterations(self) -> int:
         """The most repetitions of a cycle that may be run to confirm its growth."""
         return maxsize
 
-    def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart] | None:
-        """Return the parts that grew in three successive `values` of a node, `rounds` apart.
+    def grown(self, values: Sequence[Any], iterations: int) -> list[GrownPart] | None:
+        """Return the parts that grew in three successive `values` of a node, `iterations` apart.
 
         None tells the caller to compare the node's attributes instead.
         """
@@ -83,13 +83,13 @@ def is_rising(numbers: Sequence[float]) -> bool:
     return all(before < after for before, after in pairwise(numbers))
 
 
-def per_round(amounts: Sequence[int], rounds: int) -> int | None:
-    """Return the increase per round, or None unless it is a constant, nonzero integer.
+def per_iteration(amounts: Sequence[int], iterations: int) -> int | None:
+    """Return the increase per iteration, or None unless it is a constant, nonzero integer.
 
-    `amounts` has three measurements, taken `rounds` apart.
+    `amounts` has three measurements, taken `iterations` apart.
     """
     first, middle, last = amounts
-    step, remainder = divmod(last - middle, rounds)
+    step, remainder = divmod(last - middle, iterations)
     return step if step and not remainder and middle - first == last - middle else None
 
 

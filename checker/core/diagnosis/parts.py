@@ -1,7 +1,7 @@
 """Find which queue or node attribute keeps growing, to explain why a search does not end.
 
-States are compared across *rounds*, the repetitions of a cycle of steps. Each attribute is written
-as text. It has grown if the text is longer, or the numbers in it have a larger sum.
+States are compared across *iterations*, the repetitions of a cycle of steps. Each attribute is
+written as text. It has grown if the text is longer, or the numbers in it have a larger sum.
 
 The user's `__repr__` is never called. It may change a global variable, as that of `attrs` does, and
 a running search would notice the change.
@@ -28,7 +28,7 @@ from roamcheck.nodes.snapshot import is_snapshot, node_class, unpack
 from roamcheck.nodes.support.inspection import contents_of, is_a
 from roamcheck.nodes.values.identity import attributes, identity
 
-from .growth import GrownPart, diagnosis_of, is_rising, per_round
+from .growth import GrownPart, diagnosis_of, is_rising, per_iteration
 
 NUMBER = re.compile(r"\d+(?:\.\d+)?")
 INTEGER = re.compile(r"(?<![\w.'])\d+(?![\w.'])")
@@ -111,18 +111,18 @@ class Parts:
                 if is_alike and magnitude(before) < magnitude(after):
                     yield node_class(new.node), name
 
-    def grown_in(self, slot: Slot, values: Sequence[Any], rounds: int) -> Iterator[GrownPart]:
-        """Yield the parts of a slot that grew. `values` has three samples of it, `rounds` apart."""
+    def grown_in(self, slot: Slot, values: Sequence[Any], iterations: int) -> Iterator[GrownPart]:
+        """Yield the parts of a slot that grew. `values` has three samples, `iterations` apart."""
         label = self.names[slot] if slot in self.channels else display_slot(self.names[slot])
         name = f"channel {label}" if slot in self.channels else f"part '{label}' of the state"
         if slot in self.connections and is_rising(counts := [*map(len, values)]):
-            added = per_round(counts, rounds)
+            added = per_iteration(counts, iterations)
             yield GrownPart(self.connections[slot], None if added is None else str(added), slot)
             return
         if slot in self.queues and is_rising([*map(len, values)]):
-            yield GrownPart(name, added_messages(values, rounds, self.message_kind), slot)
+            yield GrownPart(name, added_messages(values, iterations, self.message_kind), slot)
             return
-        if (parts := diagnosis_of(slot_runtime(values[-1])).grown(values, rounds)) is not None:
+        if (parts := diagnosis_of(slot_runtime(values[-1])).grown(values, iterations)) is not None:
             yield from parts
             return
         texts = [self.texts(slot, value) for value in values]
@@ -134,7 +134,7 @@ class Parts:
                 live = [getattr(live_node(value.node), attribute, None) for value in values]
                 yield GrownPart(
                     f"attribute {attribute} of {label}",
-                    added_amount(live, rounds),
+                    added_amount(live, iterations),
                     path=f"{label}.{attribute}",
                 )
             else:
@@ -179,25 +179,27 @@ def magnitude(text: str) -> float:
     return sum(map(float, NUMBER.findall(text)))
 
 
-def added_amount(values: Sequence[Any], rounds: int) -> str | None:
-    """Return what a round adds to a number or container, such as "1" or "2 items"."""
+def added_amount(values: Sequence[Any], iterations: int) -> str | None:
+    """Return what an iteration adds to a number or container, such as "1" or "2 items"."""
     if all(type(value) is int for value in values):
-        step = per_round(values, rounds)
+        step = per_iteration(values, iterations)
         return None if step is None else f"{step:,}"
     if all(isinstance(value, Sized) for value in values):
-        step = per_round([*map(len, values)], rounds)
+        step = per_iteration([*map(len, values)], iterations)
         unit = "character" if isinstance(values[0], str) else "item"
         return None if step is None else f"{step:,} {unit}{'s' * (step != 1)}"
     return None
 
 
-def added_messages(queues: Sequence[Any], rounds: int, kind_of: Callable[[Any], str]) -> str | None:
-    """Return what a round adds to a queue, such as "1 Forward and 2 Ping"."""
-    total = per_round([*map(len, queues)], rounds)
+def added_messages(
+    queues: Sequence[Any], iterations: int, kind_of: Callable[[Any], str]
+) -> str | None:
+    """Return what an iteration adds to a queue, such as "1 Forward and 2 Ping"."""
+    total = per_iteration([*map(len, queues)], iterations)
     if total is None:
         return None
     counts = [Counter(map(kind_of, queue)) for queue in queues]
-    added = {kind: per_round([c[kind] for c in counts], rounds) or 0 for kind in counts[-1]}
+    added = {kind: per_iteration([c[kind] for c in counts], iterations) or 0 for kind in counts[-1]}
     named = [f"{count} {kind}" for kind, count in sorted(added.items()) if count > 0]
     if sum(added.values()) == total and len(named) <= MAX_KINDS_NAMED:
         return " and ".join(named)

@@ -38,7 +38,7 @@ from roamcheck.checker.core.diagnosis.growth import (
     GrownPart,
     RuntimeDiagnosis,
     is_rising,
-    per_round,
+    per_iteration,
 )
 from roamcheck.checker.core.diagnosis.sizes import MIN_FACTOR
 from roamcheck.checker.core.live.structure import SINGLETONS, parts_of
@@ -78,7 +78,7 @@ INNER_PACKAGES = (
     "roamcheck.programs",
 )
 # The rounds after which a run is sampled. The gaps vary, so that a counter that wraps around is
-# seen to fall. The first three and the last three are evenly spaced, as `per_round` needs.
+# seen to fall. The first three and the last three are evenly spaced, as `per_iteration` needs.
 SAMPLED_ROUNDS = (10, 21, 32, 45, 64, 96, 128)
 MIN_SAMPLES = 3  # give up a run in which nothing has risen after this many samples
 CONFIRMING_SECONDS = 2  # the CPU time allowed for further samples, once growth is seen
@@ -125,20 +125,20 @@ class ProgramDiagnosis(RuntimeDiagnosis):
 
     @property
     @override
-    def max_rounds(self) -> int:
+    def max_iterations(self) -> int:
         return 128
 
     @override
-    def grown(self, values: Sequence[Any], rounds: int) -> list[GrownPart]:
+    def grown(self, values: Sequence[Any], iterations: int) -> list[GrownPart]:
         """Return what best explains the growth over three states of a program, if anything grew.
 
-        From each of the `values` to the next, a cycle of steps was repeated `rounds` times.
+        From each of the `values` to the next, a cycle of steps was repeated `iterations` times.
         """
         snapshots = [value.node for value in values]
         # `restore` gives a real program. A snapshot's `variants` are states that differ only in
         # dict order, so any will do.
         samples = [totals(snapshot.restore()) for snapshot in snapshots]
-        cause = cause_in(snapshots[-1].variants[0], samples, rounds)
+        cause = cause_in(snapshots[-1].variants[0], samples, iterations)
         if cause is None:
             return []
         advice = "Make the program end, or set clock_limit or dormant_timers in it."
@@ -414,7 +414,7 @@ def cause_in(state: LocalState, samples: Sequence[Counter[Place]], spacing: int)
     # Blame a counter rather than the clock, which rises whenever a counter does.
     place = min(rising, key=lambda place: (place.is_inner, place is CLOCK, place))
     # `step` is None unless each round adds the same amount. The clock's step is not worth showing.
-    step = per_round(histories[place][-3:], spacing)
+    step = per_iteration(histories[place][-3:], spacing)
     adds = None if step is None or place is CLOCK else f"{step:,g}"
     reason = CLOCK_ADVICE if CLOCK in rising else ""
     attributes = dict.fromkeys(place.attribute for place in own)

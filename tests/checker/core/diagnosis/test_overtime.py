@@ -61,7 +61,7 @@ def stopped(network, stop):
 @pytest.fixture(autouse=True)
 def regardless_of_load(monkeypatch):
     monkeypatch.setattr(diagnostician, "OVERTIME", 600)
-    monkeypatch.setattr(cycles, "MAX_ROUNDS", 120)
+    monkeypatch.setattr(cycles, "MAX_ITERATIONS", 120)
     monkeypatch.setattr(cycles, "RUNS_PER_BATCH", 2)
 
 
@@ -99,7 +99,7 @@ def test_ctrl_c_in_overtime_keeps_the_result_and_the_first_cycle(monkeypatch, st
     confirm = cycles.CycleSearch.confirm
 
     def interrupted(search, candidate, rounds):
-        if rounds > cycles.MIN_ROUNDS:
+        if rounds > cycles.MIN_ITERATIONS:
             press_ctrl_c()
         return confirm(search, candidate, rounds)
 
@@ -107,7 +107,7 @@ def test_ctrl_c_in_overtime_keeps_the_result_and_the_first_cycle(monkeypatch, st
     result = stopped(counting(always=[is_zero]), stop)
     assert result.stats.interrupted
     assert result["is_zero"].failed
-    assert result.stats.diagnosis.cycle.rounds == cycles.MIN_ROUNDS
+    assert result.stats.diagnosis.cycle.rounds == cycles.MIN_ITERATIONS
 
 
 def hanging(*_, keep):

@@ -22,8 +22,8 @@ from roamcheck.spec.messages import BrokerId
 
 from .drawing import ScenarioDriver, draw_setup
 from .hunt import Hunt, Obstacle
+from .mixes import UNIFORM, RunMix
 from .network import RunningBrokers
-from .plans import UNIFORM, RunPlan
 from .runs import Placement, RunStep, Setup
 from .universe import FILTER_NAMES, MATCHED, NARROW_NAMES, PUBLISHERS
 
@@ -105,12 +105,12 @@ def first_burst(hunt: Hunt, seed: int, rng: Random) -> tuple[Burst, Setup]:
     brokers = range(max(least, hunt.brokers[0]), hunt.brokers.stop)[:choices]
     counts = hunt.subscribers or range(1, hunt.most_subscribers + 1)
     counts = counts[: 2 * choices - 1]
-    plan = replace(UNIFORM, late=0)
+    mix = replace(UNIFORM, late=0)
     if kinds == CROWD:
         size = max(burst.length, counts[0])
         counts = range(size, size + 1)
-        plan = replace(plan, late=rng.choice((0, 1, 1, 1)), crowding=1)
-    setup = draw_setup(replace(hunt, brokers=brokers, subscribers=counts), plan, rng)
+        mix = replace(mix, late=rng.choice((0, 1, 1, 1)), crowding=1)
+    setup = draw_setup(replace(hunt, brokers=brokers, subscribers=counts), mix, rng)
     # A FILTERS burst starts without filters. A filter that matches most events would hide the loss
     # of any other filter.
     filters = () if kinds == FILTERS else (WANTED,)
@@ -122,8 +122,8 @@ def first_burst(hunt: Hunt, seed: int, rng: Random) -> tuple[Burst, Setup]:
 
 
 class BurstDriver(ScenarioDriver):
-    def __init__(self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers) -> None:
-        super().__init__(hunt, replace(plan, weights=UNIFORM.weights), rng, network)
+    def __init__(self, hunt: Hunt, mix: RunMix, rng: Random, network: RunningBrokers) -> None:
+        super().__init__(hunt, replace(mix, weights=UNIFORM.weights), rng, network)
         self.hunt = hunt
         self.rng = rng
         self.is_calm = False

@@ -18,8 +18,8 @@ from random import Random
 from .drawing import ScenarioDriver, draw_setup
 from .hunt import Hunt
 from .hunter import Hunter
+from .mixes import RunMix, mix_of
 from .network import RunningBrokers
-from .plans import RunPlan, plan_of
 from .runs import BrokerRun
 
 RACE_PULSES = (0, 0, 1, 1, 2, 4)  # the choices for the number of pulses between two racing moves
@@ -29,9 +29,9 @@ SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a pulse
 
 class LockstepDriver(ScenarioDriver):
     def __init__(
-        self, hunt: Hunt, plan: RunPlan, rng: Random, network: RunningBrokers, seed: int
+        self, hunt: Hunt, mix: RunMix, rng: Random, network: RunningBrokers, seed: int
     ) -> None:
-        super().__init__(hunt, plan, rng, network)
+        super().__init__(hunt, mix, rng, network)
         network.judges_every_rest = False
         self.seed = seed
         self.rest_chance = self.pick(REST_CHANCES)
@@ -84,8 +84,8 @@ class LockstepHunter(Hunter):
         rng = Random(seed)
         # Draw each run's probabilities with the "swarm" strategy. Hypothesis would repeat its
         # choices, so the seeds would not be independent samples.
-        plan = plan_of("swarm", seed, rng)
-        network = self.start(draw_setup(self.hunt, plan, rng))
-        self.latest = LockstepDriver(self.hunt, plan, rng, network, seed)
+        mix = mix_of("swarm", seed, rng)
+        network = self.start(draw_setup(self.hunt, mix, rng))
+        self.latest = LockstepDriver(self.hunt, mix, rng, network, seed)
         self.latest.run()
         return network.run()

@@ -22,8 +22,8 @@ from roamcheck.spec.own import own_fields
 from .bursts import WANTED, BurstDriver, Pattern
 from .drawing import draw_setup
 from .hunt import Hunt, LongPattern
+from .mixes import UNIFORM
 from .network import RunningBrokers
-from .plans import UNIFORM
 from .runs import BrokerRun, LongBurst, Placement, RunStep, Setup, is_move
 from .universe import FILTER_NAMES, PUBLISHERS
 

@@ -19,9 +19,9 @@ from roamcheck.spec.messages import Frame, kind
 from .drawing import DriverAtRest, draw_setup
 from .hunt import Hunt
 from .hunter import Hunter
+from .mixes import mix_of
 from .network import RunningBrokers
 from .payloads import Payloads
-from .plans import plan_of
 from .runs import RunStep, Setup
 from .steps import InPlace, Slots, StepRules
 
@@ -94,10 +94,10 @@ class Pairing:
         """Return a seed's pair. Call it within `variant.guarded()`."""
         hunt = self.base.hunt
         rng = Random(seed)
-        plan = plan_of(hunt.strategy, seed, rng)
-        setup = draw_setup(hunt, plan, rng)
+        mix = mix_of(hunt.strategy, seed, rng)
+        setup = draw_setup(hunt, mix, rng)
         base = metered(self.base, setup)
-        DriverAtRest(hunt, plan, rng, base).run()
+        DriverAtRest(hunt, mix, rng, base).run()
         variant = metered(self.variant, setup)
         repeat(base.run().moves, variant)
         brokers = len(setup.parents)

@@ -25,7 +25,7 @@ from roamcheck.nodes.errors import RoamcheckError
 
 from .driver import Driver
 from .limits import Limits, ShrinkLimits, default_steps
-from .plans import UNIFORM, GraphPlan, plan_of
+from .mixes import UNIFORM, GraphMix, mix_of
 from .timed_driver import TimedDriver
 from .untimed_driver import UntimedDriver
 
@@ -114,8 +114,8 @@ class FastHunter:
     def random_run(
         self, running: RunningNetwork, seed: int, rng: Random, exchange: int = 0
     ) -> FastRun:
-        plan = replace(plan_of(self.hunt.strategy, seed, rng), exchange=exchange)
-        return driven_run(running, Driver.disturb, plan, rng, self.limits(running))
+        mix = replace(mix_of(self.hunt.strategy, seed, rng), exchange=exchange)
+        return driven_run(running, Driver.disturb, mix, rng, self.limits(running))
 
     def scripted_run(
         self,
@@ -132,21 +132,21 @@ class FastHunter:
         return driven_run(running, act, UNIFORM, rng, limits)
 
 
-def driver_for(running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits) -> Driver:
+def driver_for(running: RunningNetwork, mix: GraphMix, rng: Random, limits: Limits) -> Driver:
     kind = UntimedDriver if running.layout.clock is None else TimedDriver
-    return kind(running, plan, rng, limits)
+    return kind(running, mix, rng, limits)
 
 
 def driven_run(
     running: RunningNetwork,
     act: Callable[[Driver], None],
-    plan: GraphPlan,
+    mix: GraphMix,
     rng: Random,
     limits: Limits,
 ) -> FastRun:
     """Call `act` on a new driver, end the run fairly, and return its record."""
     with running.guarding():
-        driver = driver_for(running, plan, rng, limits)
+        driver = driver_for(running, mix, rng, limits)
         act(driver)
         driver.settle()
     return driver.record()

@@ -38,7 +38,7 @@ from roamcheck.nodes.warning_codes import CodedWarning
 from .driver import Driver, Turns
 from .event_loop import EventLoop
 from .limits import Limits
-from .plans import GraphPlan
+from .mixes import GraphMix
 from .schedules import Drawn, Scripted, is_narrow, rounded
 from .timed_ending import TimedEnding
 
@@ -56,18 +56,16 @@ BURSTS = (1, 1, 1, 2, 4, 16)  # faults in a row; a route expires only after seve
 
 
 class TimedDriver(Driver):
-    def __init__(
-        self, running: RunningNetwork, plan: GraphPlan, rng: Random, limits: Limits
-    ) -> None:
-        plan = replace(plan, eagerness=max(plan.eagerness, LEAST_EAGERNESS))
-        super().__init__(running, plan, rng, limits)
+    def __init__(self, running: RunningNetwork, mix: GraphMix, rng: Random, limits: Limits) -> None:
+        mix = replace(mix, eagerness=max(mix.eagerness, LEAST_EAGERNESS))
+        super().__init__(running, mix, rng, limits)
         self.steps_per_wait = min(self.steps_per_wait, PAUSE_STEPS * len(self.names))
         self.events = EventLoop(running, self.interference)
         self.timeline = self.events.timeline
         self.rule = TimedEnding(self.events, limits)
         self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
         self.waits: dict[CodedWarning, bool] = {}  # by warning, whether the wait was completed
-        self.pauses = 0  # the number of pauses so far; counted only with `plan.waits_in_full`
+        self.pauses = 0  # the number of pauses so far; counted only with `mix.waits_in_full`
         self.spare_steps = limits.steps // 2  # extra steps for floods; the run's end needs the rest
 
     def is_resting(self) -> bool:
@@ -173,13 +171,13 @@ class TimedDriver(Driver):
     def await_time(self, time: int) -> bool:
         """Run until `time`, and return False if the steps run out.
 
-        A large flood can use up the steps. With `plan.waits_in_full`, the run then gets spare steps
+        A large flood can use up the steps. With `mix.waits_in_full`, the run then gets spare steps
         for up to one round trip across the network, and returns whether those sufficed.
         """
         running = self.running
         end = self.position_after(self.steps_per_wait)
         self.events.run_until(time, self.rng.random(), end)
-        if len(running.steps) < end or not self.plan.waits_in_full:
+        if len(running.steps) < end or not self.mix.waits_in_full:
             return len(running.steps) < end
         flood = min([2 * self.schedule.crossing_time(), *self.events.running_durations()])
         last = self.position_after(self.spare_steps)
@@ -228,10 +226,10 @@ class TimedDriver(Driver):
     def pause(self, moves: int, rest_share: float) -> None:
         """Let the network work until the next move.
 
-        If the plan `waits_in_full`, the first pause lets the tables fill. If nodes read clocks, one
+        If the mix `waits_in_full`, the first pause lets the tables fill. If nodes read clocks, one
         pause also lasts for `time_limit`.
         """
-        if self.plan.waits_in_full:
+        if self.mix.waits_in_full:
             self.pauses += 1
             if self.pauses == 1 and not self.has_rest_move:  # `on_rest` has its own warm-up
                 self.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())

@@ -19,7 +19,7 @@ from roamcheck.checker.papers.hunts.bursts import (
 )
 from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.plans import UNIFORM
+from roamcheck.checker.papers.hunts.mixes import UNIFORM
 from roamcheck.checker.papers.hunts.runs import Placement, Setup
 
 CHAIN = {"b1": None, "b2": "b1", "b3": "b2"}

@@ -13,7 +13,7 @@ import pytest
 
 from roamcheck.checker.papers.hunts.drawing import ScenarioDriver
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.plans import ACTIONS, plan_of
+from roamcheck.checker.papers.hunts.mixes import ACTIONS, mix_of
 from roamcheck.checker.papers.hunts.runs import BrokerRun, Placement, Setup, is_move
 from roamcheck.checker.papers.hunts.scenarios import config_of, model_steps, run_step
 from roamcheck.checker.papers.hunts.system import load_hunt
@@ -104,7 +104,7 @@ def assert_every_transition_is_drawn(setup, kinds=(), moves=1, **options):
     for seed in range(MAX_SEEDS):
         rng = Random(seed)
         network = hunter.start(setup)
-        ScenarioDriver(hunt, plan_of(hunt.strategy, seed, rng), rng, network).run()
+        ScenarioDriver(hunt, mix_of(hunt.strategy, seed, rng), rng, network).run()
         state = 0
         for step in network.steps:
             if step[:2] == ("publish", "s1"):  # in a scenario, each event has one publisher

@@ -1,7 +1,7 @@
 """Choose the probabilities for one random test run: its network's shape, its moves and their pace.
 
 Runs that are all drawn alike rarely reach an extreme, such as a long chain of brokers. So each run
-has a *plan*, which leaves out some kinds of move and exaggerates the rest (swarm testing). A plan
+has a *mix*, which leaves out some kinds of move and exaggerates the rest (swarm testing). A mix
 is encoded as digits, each of which picks one setting from a table of choices.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 
-from roamcheck.checker.hunts.plans import plan_digits
+from roamcheck.checker.hunts.mixes import mix_digits
 from roamcheck.checker.papers.enumeration.space import KINDS
 
 ACTIONS = ("publish", "lose", "repeat", *KINDS)
@@ -27,11 +27,11 @@ TABLES = {
     "returning": (0, 0, 0.05, 0.1, 0.2, 0.2, 0.5, 0.8),
     "aim": (0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.95, 0.95),
 }
-PLAN_LENGTH = len(TABLES) + len(ACTIONS)
+MIX_LENGTH = len(TABLES) + len(ACTIONS)
 
 
 @dataclass(frozen=True, slots=True)
-class RunPlan:
+class RunMix:
     """The weights and probabilities with which one run is drawn."""
 
     weights: Mapping[str, float]  # the weight of each of ACTIONS
@@ -48,16 +48,16 @@ class RunPlan:
     habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
 
 
-UNIFORM = RunPlan(dict.fromkeys(ACTIONS, 1))
+UNIFORM = RunMix(dict.fromkeys(ACTIONS, 1))
 
 
-def plan_of(strategy: str, seed: int, rng: Random) -> RunPlan:
-    digits = plan_digits(strategy, seed, PLAN_LENGTH, rng)
+def mix_of(strategy: str, seed: int, rng: Random) -> RunMix:
+    digits = mix_digits(strategy, seed, MIX_LENGTH, rng)
     return UNIFORM if digits is None else decode(digits)
 
 
-def decode(digits: Sequence[int]) -> RunPlan:
+def decode(digits: Sequence[int]) -> RunMix:
     remaining = iter(digits)
     settings = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return RunPlan(weights, wide_filters=(), habit=(), **settings)
+    return RunMix(weights, wide_filters=(), habit=(), **settings)

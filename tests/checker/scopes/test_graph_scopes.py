@@ -8,7 +8,7 @@ import pytest
 from roamcheck import Network, Program, check, hunt, replay, search
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.scopes import ladder
-from roamcheck.checker.scopes.networks import rungs
+from roamcheck.checker.scopes.networks import hunt_scopes
 from roamcheck.checker.scopes.networks.groups import Grouping, content, every_graph
 from roamcheck.checker.scopes.networks.system import load_graph_scopes
 from roamcheck.nodes.errors import ModelError, UsageError
@@ -146,7 +146,7 @@ def test_a_sweep_reports_each_scope(tmp_path):
 
 
 @pytest.fixture
-def one_rung(monkeypatch):
+def one_scope(monkeypatch):
     """End the hunt once its ladder has had a turn, whatever the clock says."""
     monkeypatch.setattr(ladder, "HEAD_START", 0)
 
@@ -154,10 +154,10 @@ def one_rung(monkeypatch):
         ladder.Ladder.advance(self)
         self.search.max_runs = self.search.runs
 
-    monkeypatch.setattr(rungs.GraphLadder, "advance", advance)
+    monkeypatch.setattr(hunt_scopes.GraphLadder, "advance", advance)
 
 
-@pytest.mark.usefixtures("one_rung")
+@pytest.mark.usefixtures("one_scope")
 def test_the_scopes_of_a_hunt_start_connected():
     result = hunt(f"{MODELS}:sociable", nodes=2, seconds=600, strategy="random")
     assert result.ok
@@ -165,7 +165,7 @@ def test_the_scopes_of_a_hunt_start_connected():
     assert [(each.graphs, each.is_closed) for each in result.scopes] == [(1, True)]
 
 
-@pytest.mark.usefixtures("one_rung")
+@pytest.mark.usefixtures("one_scope")
 def test_a_hunt_only_warns_of_a_failure_beyond_at_most():
     result = hunt(f"{MODELS}:pokes", nodes=2, seconds=600, strategy="random")
     assert result.ok

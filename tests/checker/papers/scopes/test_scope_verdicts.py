@@ -9,7 +9,7 @@ import roamcheck
 from roamcheck import UsageError, variant
 from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.papers.normal.form import Reduction
-from roamcheck.checker.papers.scopes import rungs
+from roamcheck.checker.papers.scopes import hunt_scopes
 from roamcheck.checker.papers.scopes.scopes import Sizes
 from roamcheck.checker.papers.scopes.search import Attempt
 from roamcheck.checker.scopes import ladder
@@ -279,7 +279,7 @@ def test_the_fixture_checks_scopes(roamcheck):
 
 def test_the_ladder_stays_within_the_sizes_of_its_hunt():
     def sizes(**keywords):
-        return {scope.sizes for scope in rungs.rungs_within(load_hunt(**keywords).hunt)}
+        return {scope.sizes for scope in hunt_scopes.scopes_within(load_hunt(**keywords).hunt)}
 
     assert {each.brokers for each in sizes(brokers="3-32")} == {3, 4}
     assert sizes(brokers="2-32", subscribers=2) == {Sizes(2, 2)}
@@ -288,7 +288,7 @@ def test_the_ladder_stays_within_the_sizes_of_its_hunt():
 
 
 def test_a_hunt_that_time_limits_lists_the_scopes_that_it_closed(monkeypatch):
-    monkeypatch.setattr(rungs, "RUNGS", rungs.RUNGS[:1])
+    monkeypatch.setattr(hunt_scopes, "LADDER", hunt_scopes.LADDER[:1])
     monkeypatch.setattr(ladder, "HEAD_START", 0)
     keywords = {"protocol": REPAIR, "brokers": "1-2", "kinds": ["subscribe", "unsubscribe"]}
     result = roamcheck.search(**keywords, seconds=3)

@@ -34,7 +34,7 @@ from .search import GraphScopeSearch
 from .system import GraphScope
 
 # The scopes to check, as (nodes, concurrent moves), the cheapest first.
-RUNGS = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))
+LADDER = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))
 MIN_SECONDS = 2.0  # with less time, a scope would do little but compile its model
 
 
@@ -46,7 +46,7 @@ def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
     search = GraphSearch(system, **options)
     scopes = [
         GraphScope(nodes, overlap, starts_connected=True)
-        for nodes, overlap in RUNGS
+        for nodes, overlap in LADDER
         if nodes in system.hunt.nodes and overlap <= system.network.concurrent_moves
     ]
     if paces_itself(system.network):

@@ -1,7 +1,7 @@
 """Add exhaustive searches of small networks to a time-limited hunt (a search by random runs).
 
 A *scope* is all networks of one size, with a bound on how many moves overlap. The *ladder* is a
-fixed list of ever more costly scopes, its *rungs*. Their search takes turns with the random runs,
+fixed list of ever more costly scopes. Their search takes turns with the random runs,
 and finds deep bugs that those miss.
 """
 
@@ -27,7 +27,7 @@ from .scopes import Scope, Sizes
 
 # The scopes, cheapest first, as timed on the repaired protocol. Consecutive scopes of one size
 # share their memoized results.
-RUNGS = (
+LADDER = (
     Scope(Sizes(1), 2),
     Scope(Sizes(2), 3),
     Scope(Sizes(2), 2, counts_pending=True),
@@ -56,7 +56,7 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     `options` are passed to `HuntSearch`.
     """
     search = HuntSearch(system, **options)
-    scopes = rungs_within(system.hunt)
+    scopes = scopes_within(system.hunt)
     if search.max_runs is not None or not scopes or not native.is_built():
         return search.run()
     ladder = BrokerLadder(search, scopes)
@@ -75,8 +75,8 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     return ResultOfScopes(**parts, scopes=results)
 
 
-def rungs_within(hunt: Hunt) -> list[Scope]:
-    """Return the scopes in `RUNGS` whose sizes the hunt allows.
+def scopes_within(hunt: Hunt) -> list[Scope]:
+    """Return the scopes in `LADDER` whose sizes the hunt allows.
 
     Return none if the hunt limits the number of moves, which a scope cannot do.
     """
@@ -84,7 +84,7 @@ def rungs_within(hunt: Hunt) -> list[Scope]:
         return []
     return [
         scope
-        for scope in RUNGS
+        for scope in LADDER
         if scope.sizes.brokers in hunt.brokers
         and scope.sizes.subscribers in (hunt.subscribers or range(1, scope.sizes.brokers + 1))
     ]

@@ -62,7 +62,7 @@ UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "DeviationSweep": {"seconds"},
 }
 VERBS = [verb for verb in KINDS if verb != FIXTURE.verb]
-ENTRIES = [FIXTURE, *(Entry(verb, door) for verb in VERBS for door in (COMMAND, PYTHON))]
+ENTRIES = [FIXTURE, *(Entry(verb, interface) for verb in VERBS for interface in (COMMAND, PYTHON))]
 
 WITH_A_NEW_FIELD = """
 import inspect, sys
@@ -158,7 +158,7 @@ def example(about):
 def test_the_option_of_another_kind_is_refused_or_warned_about(entry):
     for kind_name, kind in entry.kinds().items():
         _, targets, options = SMALLEST[kind_name]
-        if entry.door != COMMAND and "enumerate" in options:
+        if entry.interface != COMMAND and "enumerate" in options:
             targets, options = [SCENARIO], {}
         if (entry, kind_name) == (FIXTURE, "Sample"):
             options = {"engine": "search"}
@@ -198,7 +198,7 @@ def test_check_leaves_the_losses_of_a_python_model_to_load():
         api.check(NETWORK, losses=1)
 
 
-def test_both_spellings_of_a_radio_are_the_same_at_every_door(roamcheck):
+def test_both_spellings_of_a_radio_are_the_same_at_every_interface(roamcheck):
     digest = api.load(SCENARIO, assumptions={"radio": "silent"}, losses=1).digest()
     assert api.load(SCENARIO, assumptions={"radio": "silent:1"}).digest() == digest
     for keywords in ({"radio": "silent:1"}, {"radio": "silent", "losses": 1}):

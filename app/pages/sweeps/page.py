@@ -20,7 +20,7 @@ from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.report import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.kinds import (
     CheckSummary,
-    GridSummary,
+    ParameterSummary,
     ProbabilitySummary,
     ScenarioSummary,
     Summary,
@@ -54,7 +54,7 @@ def render_sweep(location: str, summary: CheckSummary, traces: Traces) -> str:
             "Combinations": combinations(summary),
             "Errors": errors(summary),
             "Causes": causes(summary, traces),
-            "Suspicions": suspicions(summary) if isinstance(summary, GridSummary) else "",
+            "Suspicions": suspicions(summary) if isinstance(summary, ParameterSummary) else "",
             "Rates": rates(summary),
             "Coverage": coverage(summary) if isinstance(summary, ScenarioSummary) else "",
         }
@@ -174,7 +174,7 @@ def heat_map(summary: CheckSummary) -> str:
     columns = [*groups][:MAX_COLUMNS]
     if not columns or not groups[columns[0]]:
         return ""
-    is_network = isinstance(summary, GridSummary)
+    is_network = isinstance(summary, ParameterSummary)
     head = "".join(
         f'<th colspan="{len([*same])}" class="group">{escape(name)}</th>'
         for name, same in groupby(column[0] for column in columns)
@@ -250,7 +250,7 @@ def comparison(summary: CheckSummary, traces: Traces) -> str:
 
 
 def combinations(summary: Summary) -> str:
-    if not isinstance(summary, GridSummary) or not summary.combinations:
+    if not isinstance(summary, ParameterSummary) or not summary.combinations:
         return ""
     properties, rows = overview.combination_table(summary, VISIBLE_ROWS)
     cells = (
@@ -289,7 +289,7 @@ def causes(summary: CheckSummary, traces: Traces) -> str:
         is_violated = any(row.get("verdict") == "violated" for row in summary.verdicts)
         advice = note("This folder stores no traces; repeat the sweep to get them.")
         return advice if is_violated else ""
-    lines = "" if isinstance(summary, GridSummary) else " and run the same lines of pseudocode"
+    lines = "" if isinstance(summary, ParameterSummary) else " and run the same lines of pseudocode"
     count = plural(len(summary.causes), "cause")
     introduction = note(
         f"{count}. Violations have one cause if they fail the same condition{lines}."
@@ -297,7 +297,7 @@ def causes(summary: CheckSummary, traces: Traces) -> str:
     return introduction + render_causes(summary.causes, traces)
 
 
-def suspicions(summary: GridSummary) -> str:
+def suspicions(summary: ParameterSummary) -> str:
     rows = [
         [row["property"], overview.combination_name(row), row["why"], row["command"]]
         for row in summary.suspicions
@@ -310,7 +310,7 @@ def rates(summary: CheckSummary) -> str:
         return ""
     rows = [
         [
-            escape(failure_label(row["property"], not isinstance(summary, GridSummary))),
+            escape(failure_label(row["property"], not isinstance(summary, ParameterSummary))),
             escape(row["group"]),
             f"{row['violated']:,} of {row['searches']:,}",
             f"{row['rate']:.0%} ({row['low']:.0%}–{row['high']:.0%})",

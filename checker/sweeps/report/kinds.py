@@ -67,7 +67,7 @@ class ScenarioSummary(CheckSummary):
     coverage: list[Row]
 
 
-class GridSummary(CheckSummary):
+class ParameterSummary(CheckSummary):
     """The summary of a Python model's checks over a grid of parameters."""
 
     combinations: list[Row]
@@ -110,7 +110,7 @@ class MatrixSummary(Summary):
         return [*super().examples, *self.table["traces"]]
 
 
-class GridMatrixSummary(MatrixSummary, GridSummary):
+class ParameterMatrixSummary(MatrixSummary, ParameterSummary):
     """A comparison of several models by exhaustive checks."""
 
 

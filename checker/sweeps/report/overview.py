@@ -23,7 +23,7 @@ from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.spec.properties import FAILURES, PROPERTIES
 
 from . import probabilities
-from .kinds import CheckSummary, GridSummary, ProbabilitySummary
+from .kinds import CheckSummary, ParameterSummary, ProbabilitySummary
 
 Row = Mapping[str, Any]
 Group = tuple[str, ...]  # the phrases that name some configurations, such as ("modular", "n=2")
@@ -124,7 +124,7 @@ def result_sentences(summary: CheckSummary) -> list[str]:
 
 def model_name(summary: CheckSummary, row: Row) -> str | None:
     """Return a row's protocol or network. An invalid scenario has none."""
-    if isinstance(summary, GridSummary):
+    if isinstance(summary, ParameterSummary):
         return str(summary.asked.get("network") or "The network")
     return row["protocol"] or None
 
@@ -195,7 +195,7 @@ def is_required(asked: Row, name: str) -> bool:
 
 def heat_map(summary: CheckSummary) -> HeatMap:
     """Return the verdicts by group of configurations. Each group has the same properties."""
-    if not isinstance(summary, GridSummary):
+    if not isinstance(summary, ParameterSummary):
         return scenario_heat_map(summary)
     by_parameter: HeatMap = {
         (f"{name}={value}",): cells
@@ -309,7 +309,7 @@ def combination_name(row: Row) -> str:
     return ", ".join(filter(None, (row["label"], row["world"]))) or "the default parameters"
 
 
-def counts_by_parameter(summary: GridSummary) -> dict[str, dict[str, dict[str, Counts]]]:
+def counts_by_parameter(summary: ParameterSummary) -> dict[str, dict[str, dict[str, Counts]]]:
     """Return the verdicts by parameter, value and property. The world counts as a parameter."""
     groups: dict[str, dict[str, list[Row]]] = {}
     for row in summary.combinations:
@@ -352,7 +352,7 @@ def network_cells(
 
 
 def combination_table(
-    summary: GridSummary, room: int
+    summary: ParameterSummary, room: int
 ) -> tuple[list[str], list[tuple[Row, list[str]]]]:
     """Return the property names, and a table row of state count and verdicts per combination.
 
@@ -420,7 +420,7 @@ def violation_rates(summary: CheckSummary) -> list[dict[str, Any]]:
 
     The highest rate comes first. Ties go to the higher lower bound.
     """
-    is_network = isinstance(summary, GridSummary)
+    is_network = isinstance(summary, ParameterSummary)
     names = [] if is_network else varied_settings(summary)
     sums: dict[tuple[str, str], Counter[str]] = {}
     for row in summary.rates:

@@ -11,13 +11,13 @@ from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.support.windows import relative_path
 from roamcheck.checker.sweeps.stores.store import DIRECTORY, Store
 
-from .kinds import GridSummary, Summary
+from .kinds import ParameterSummary, Summary
 
 
 def with_local_paths(summary: Summary, store: Store) -> Summary:
     """Return `summary`, with "local_file" added to each example whose path is wrong from here."""
     folders = source_folders(store)
-    suspicions = summary.suspicions if isinstance(summary, GridSummary) else ()
+    suspicions = summary.suspicions if isinstance(summary, ParameterSummary) else ()
     for row in (*summary.examples, *suspicions):
         stored = row.get("variant") or row.get("place")
         if stored and (local := local_target(stored, folders)) != stored:

@@ -37,9 +37,9 @@ from roamcheck.checker.sweeps.report.kinds import (
     CheckSummary,
     DeliverySummary,
     DeviationSummary,
-    GridSummary,
     HuntSummary,
     MatrixSummary,
+    ParameterSummary,
     ProbabilitySummary,
     ScenarioSummary,
     ScopeSummary,
@@ -386,7 +386,11 @@ def write_page(
     if isinstance(summary, ScenarioSummary):
         rows = summary.outcomes
     has_variant = any("+" in (row.get("protocol") or "") for row in rows)
-    if not isinstance(summary, GridSummary) and "nodes" not in summary.asked and not has_variant:
+    if (
+        not isinstance(summary, ParameterSummary)
+        and "nodes" not in summary.asked
+        and not has_variant
+    ):
         subject = "a hunt" if isinstance(summary, HuntSummary) else "a sweep of scenarios"
         if isinstance(summary, ScopeSummary):
             subject = "a sweep of scopes"

@@ -44,7 +44,7 @@ class Summary(dict[str, Any]):
 class CheckSummary(Summary):
     """The summary of a sweep that checks each configuration exhaustively."""
 
-    questions: int  # how many configurations were planned
+    questions: int  # how many configurations were planned; the name is a JSON key
     explored: int
     outcomes: list[Row]  # ProbabilitySummary lacks this key and `verdicts`
     verdicts: list[Row]

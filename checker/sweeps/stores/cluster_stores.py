@@ -111,15 +111,15 @@ class RemoteStore(ClusterStore):
             return {row.value for row in self.run(frame.collect)}
 
     def prepare(
-        self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool, **record: Any
+        self, kind: str, asked: Mapping[str, Any], configurations: int, resume: bool, **record: Any
     ) -> None:
         """Write the manifest of a new sweep, or raise FileError unless the stored one can resume.
 
         `kind` is the type of work, `asked` holds the inputs that the rows depend on, and
-        `questions` is the number of configurations. `resume` permits reusing stored rows.
+        `configurations` is how many were planned. `resume` permits reusing stored rows.
         """
         stored = self.manifest()
-        text = json.dumps(store.make_manifest(kind, asked, questions) | record)
+        text = json.dumps(store.make_manifest(kind, asked, configurations) | record)
         if stored is None:
             self.create(text)
             if resume:
@@ -211,9 +211,9 @@ class CachedStore(ClusterStore):
         return self.prepared
 
     def prepare(
-        self, kind: str, asked: Mapping[str, Any], questions: int, resume: bool, **record: Any
+        self, kind: str, asked: Mapping[str, Any], configurations: int, resume: bool, **record: Any
     ) -> None:
-        self.prepared = store.make_manifest(kind, asked, questions) | record
+        self.prepared = store.make_manifest(kind, asked, configurations) | record
 
     def amend(self, counts: Mapping[str, object]) -> None:
         self.prepared = {**(self.prepared or {}), **counts}

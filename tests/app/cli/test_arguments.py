@@ -73,9 +73,11 @@ def test_the_options_of_a_subcommand_are_looked_over(run):
 
 
 def test_equal_values_and_repeatable_options_get_no_warning(run):
-    line = "check client-migration --property delivered --property no-duplicate"
-    done = run(f"{line} --max-states 99 --max-states 99 --strict --strict")
-    assert "repeated-option" not in done.stderr
+    line = "check client-migration-publish --property delivered --property no-duplicate"
+    line += " --protocol mft-pubsub-r --protocol mft-pubsub-r"
+    done = run(f"{line} --max-states 9999 --max-states 9999 --strict --strict --json -")
+    assert (done.returncode, "repeated-option" in done.stderr) == (0, False)
+    assert {"delivered", "no-duplicate"} <= json.loads(done.stdout)["properties"].keys()
 
 
 @pytest.mark.parametrize(
@@ -92,6 +94,13 @@ def test_a_variant_is_taken_in_the_place_of_a_model(run, line):
     done = run(line)
     assert done.returncode == 1, done.stderr
     assert "mft-pubsub+" in done.stdout
+
+
+def test_a_variant_that_a_later_protocol_replaces_fails_strict_mode(run):
+    line = "check client-migration-publish mine.py --property delivered --strict"
+    assert run(line).returncode == 1
+    done = run(f"{line} --protocol mft-pubsub-r")
+    assert (done.returncode, "[repeated-option]" in done.stderr) == (3, True)
 
 
 def test_a_file_with_a_network_stays_a_model(run):

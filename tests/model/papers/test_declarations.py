@@ -52,6 +52,25 @@ def test_only_a_step_of_the_protocol_serves_the_overlay(kind, serves):
     assert overlay_only_step(layout, move, None, False, kind).serves == serves
 
 
+def test_fairness_covers_a_timeout_and_a_turn_but_no_repeat_and_no_move():
+    """A fair run cannot put off a step for ever if the step serves a slot."""
+    options = {"protocol": "mft-pubsub-r", "reading": {"acknowledged-links": "on"}, "repeats": 1}
+    model = make_config(load_scenario("merge-below-a-crash"), **options).model()
+    labels = {None: None} | dict(enumerate(slot.name for slot in model.layout.slots))
+    served = {
+        (step.action, step.kind, labels[step.serves])
+        for step in model.steps
+        if step.action in ("turn", "merge")
+        or (step.action in ("timeout", "repeat") and step.arguments[0] == ("from", "b1"))
+    }
+    assert served == {
+        ("timeout", StepKind.PROTOCOL, "b1"),
+        ("turn", StepKind.PROTOCOL, "(overlay)"),
+        ("repeat", StepKind.LOSS, None),
+        ("merge", StepKind.ENVIRONMENT, None),
+    }
+
+
 @pytest.mark.parametrize("is_elsewhere", [False, True])
 def test_only_properties_of_waiting_events_ask_a_variant_where_they_are(is_elsewhere):
     protocol = SimpleNamespace(holds_events_elsewhere=is_elsewhere)

@@ -135,6 +135,25 @@ def test_the_debt_ends_with_the_filter():
     assert debts == [(), ("e2",), ()]
 
 
+def record_after(*moves, filters):
+    """Return the state of s1 after the moves, each of which is made at a rest."""
+    state = start(scenario(*moves, filters=filters, when="quiescent"), protocol=REPAIR)
+    while state.enabled:
+        state = state.step(state.enabled[0]).settle()
+    return state.nodes["s1"]
+
+
+def test_a_restart_excuses_only_the_broker_that_lost_its_state():
+    assert record_after(CRASH, filters=["f1"]).known_since_rest == ()
+    elsewhere = {**CRASH, "broker": "b2"}
+    assert record_after(elsewhere, filters=["f1"]).known_since_rest == (("f1", "b1"),)
+
+
+def test_a_filter_that_is_taken_again_is_the_only_one_that_is_no_longer_gone():
+    moves = UNSUBSCRIBE, {**UNSUBSCRIBE, "filter": "f1"}, SUBSCRIBE
+    assert record_after(*moves, filters=BOTH).gone_since_rest == ("f1",)
+
+
 def test_a_filter_that_is_taken_again_makes_an_event_welcome():
     first = start(scenario(UNSUBSCRIBE, PUBLISH, SUBSCRIBE, filters=BOTH), protocol=CLINGING)
     rested = first.step(first.enabled[0]).settle()

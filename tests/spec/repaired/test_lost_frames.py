@@ -1,6 +1,7 @@
 """A scenario's `lossy` names kinds of message, and applies to the frames that carry them."""
 
-from roamcheck import start
+from roamcheck import check, load, start, variant
+from roamcheck.spec.repaired import frames
 
 
 def test_a_frame_is_lost_like_the_message_in_it():
@@ -8,3 +9,18 @@ def test_a_frame_is_lost_like_the_message_in_it():
     reading = {"acknowledged-links": "on"}
     first = start("loss-silent-event", protocol="mft-pubsub-r", reading=reading)
     assert "lose" in {step.action for step in first.step(first.enabled[0]).enabled}
+
+
+def receive_each_frame_once(line, frame):
+    assert frame.number >= line.expected
+    return frames.receive(line, frame)
+
+
+def test_a_lost_acknowledgement_makes_the_frame_come_again():
+    """With one event and one loss, nothing else can repeat a frame that has arrived."""
+    protocol = variant("mft-pubsub-r", replace={frames.receive: receive_each_frame_once})
+    options = {"protocol": protocol, "reading": {"acknowledged-links": "on"}}
+    scenario = "client-migration-publish"
+    assert check(load(scenario, **options)).ok
+    lossy = load(scenario, losses=1, assumptions={"radio": "silent"}, **options)
+    check(lossy).assert_violated("no_exception")

@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -34,6 +35,7 @@ from roamcheck.model.interface import Model, StepContext, StepKind, fire
 from roamcheck.model.papers.scenario import as_data, from_data
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.violation import Violation
+from support.commands import roamcheck
 from support.ideal_world import ideal_config
 from support.profiles import examples
 from support.recordings import replay_parsed
@@ -402,3 +404,14 @@ def test_steps_of_a_model_have_unique_trace_labels() -> None:
         assert len({(step.action, step.arguments) for step in model.steps}) == len(model.steps), (
             name
         )
+
+
+def test_a_correction_of_old_traces_excuses_no_state_of_a_new_one(tmp_path: Path) -> None:
+    result = check(load("crash-volatile", assumptions={"bounce": "later"}))
+    lines = [*map(json.loads, result.traces["delivered"].dumps().splitlines())]
+    (crash,) = (line for line in lines if line.get("kind") == "crash")  # it was once corrected
+    path = tmp_path / "trace.jsonl"
+    for digest, code in (crash["digest"], 0), ("0" * 32, 4):
+        crash["digest"] = digest
+        path.write_text("".join(json.dumps(line) + "\n" for line in lines))
+        assert roamcheck("replay", path).returncode == code

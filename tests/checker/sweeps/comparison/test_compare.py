@@ -2,6 +2,7 @@
 
 import json
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pyarrow.parquet as pq
@@ -47,6 +48,7 @@ def send_queued_messages(i, s, y, rules):
 
 protocol = variant("mft-pubsub", replace={{alg2.send_queued_messages: send_queued_messages}})
 """
+REVERSES_LONG_QUEUES = REVERSES.replace("[::-1]", "[:: -1 if len(i.queue(s)) > 3 else 1]")
 AWAY = """
 format = "roamcheck-scenario/1"
 name = "away"
@@ -165,6 +167,26 @@ def test_a_variant_that_only_reorders_is_different(monkeypatch):
         counts = [row["reordered"] for row in rows if row["number"] == number]
         assert measures["reordered"][side] == pytest.approx(sum(counts) / 6)
     assert measures["reordered"]["difference"] > 0
+    assert measures["delivery"]["difference"] == measures["duplicated"]["difference"] == 0
+    # The scenario and the counts each suffice, so neither may hide a fault in the other.
+    result = api.compare(
+        "reverses.py", out="out", resume=True, seeds=10, brokers=2, scenarios="away.toml"
+    )
+    assert (result.fixed, result.broken) == ((), ())
+    assert replace(result, measures=()).drawbacks == ["violates publisher-order (not promised)"]
+    assert replace(result, unpromised=()).drawbacks == ["has more reordered events"]
+
+
+def test_a_variant_that_rarely_reorders_is_different_if_its_base_never_does(monkeypatch):
+    monkeypatch.setattr(stages, "LEAST_MEASURED", 6)
+    Path("rarely.py").write_text(REVERSES_LONG_QUEUES)
+    result = api.compare("rarely.py", out="out", **SMALL | {"brokers": 2})
+    rows = {each.key: each for each in result.measures if each.unit == "events"}
+    # Neither a property nor a significant difference gives it away.
+    assert not result.unpromised
+    assert all(each.difference <= each.margin for each in rows.values())
+    assert rows["reordered"].base == 0 < rows["reordered"].variant
+    assert result.verdict == "different"
 
 
 def test_a_stopped_comparison_with_a_break_has_failed(monkeypatch):

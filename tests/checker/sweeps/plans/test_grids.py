@@ -155,6 +155,18 @@ def test_a_shrunk_row_lists_the_moves_of_its_scenario():
         assert "merge" in moves
 
 
+def test_a_gain_is_over_the_first_protocol_under_the_same_workload():
+    grid = f"--protocol=mft-pubsub --protocol={REPAIR} --brokers=1,6 --subscribers=1 --moves=0"
+    done = sweep(f"{grid} --events=10 --loss=0.3 --seeds=6 --workers=1 --json=-")
+    cells = json.loads(done.stdout)["cells"]
+    bases, others = cells[:2], cells[2:]
+    assert bases[0]["delivered"] != bases[1]["delivered"]  # or the wrong base would do as well
+    for base, other in zip(bases, others, strict=True):
+        assert (base["gain"], base["workload"]) == (None, other["workload"])
+        more = other["delivered"] - base["delivered"]
+        assert other["gain"]["difference"] == more / base["wanted"]
+
+
 def test_a_variant_is_paired_with_the_base_of_its_own_workload():
     protocols = ["mft-pubsub", "linked.py"]
     grid = plan(protocol=protocols, brokers=[2, 3], kinds=[["migrate"], ["link-down", "merge"]])

@@ -30,7 +30,7 @@ from roamcheck.checker.sweeps.names import name_inputs
 from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.stores.store import SCOPES
 
-from .grid import Point
+from .grid import Combination
 from .hunts.networks import distinct_settings, manifest_entry, name_columns, source_inputs
 from .rows import JobLimits
 from .scopes import ScopePlan, ScopeWorker, scope_columns
@@ -39,15 +39,15 @@ from .scopes import ScopePlan, ScopeWorker, scope_columns
 @dataclass(frozen=True)
 class GraphScopeChecker(ScopeWorker):
     target: ShippedTarget
-    settings: Sequence[tuple[Point, str | None]]  # the parameters and world of each configuration
+    settings: Sequence[tuple[Combination, str | None]]  # each configuration's parameters and world
     bounds: Mapping[str, Any]  # further keywords of `load_graph_scopes`
     libraries: dict[str, str] = field(default_factory=dict)
 
     def load(self, index: int, **bounds: Any) -> GraphScopesSystem:
-        point, world = self.settings[index]
+        combination, world = self.settings[index]
         require_libraries(self.libraries)
         target, context = self.target.unpack()
-        keywords = {**self.bounds, **bounds, "params": as_params(point), "world": world}
+        keywords = {**self.bounds, **bounds, "params": as_params(combination), "world": world}
         return load_graph_scopes(target, import_context=context, **keywords)
 
     def size_columns(self, index: int, scope: GraphScope) -> JobRow:
@@ -59,7 +59,7 @@ class GraphScopeChecker(ScopeWorker):
 
 def plan_graph_scopes(
     target: Target,
-    points: Sequence[Point],
+    combinations: Sequence[Combination],
     worlds: Sequence[str],
     max_states: int | None,
     bounds: Mapping[str, Any],
@@ -68,8 +68,8 @@ def plan_graph_scopes(
     require_python_model(target)
     options = EngineOptions(max_states)
     options.validate("tabled")
-    shipped = ship(target, points)
-    settings = distinct_settings(points, worlds)
+    shipped = ship(target, combinations)
+    settings = distinct_settings(combinations, worlds)
     checker = GraphScopeChecker((), options, target=shipped, settings=settings, bounds=bounds)
     systems = [*map(checker.load, range(len(settings)))]
     scopes = systems[0].scopes

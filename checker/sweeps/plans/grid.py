@@ -20,15 +20,15 @@ from roamcheck.nodes.errors import UsageError
 RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")
 MAX_COMBINATIONS = 100_000
 MAX_RANGE_LENGTH = 100  # characters
-Point = dict[str, str]  # parameter name -> unparsed value
+Combination = dict[str, str]  # parameter name -> unparsed value
 
 
-def expand_grid(params: Mapping[str, str]) -> list[Point]:
+def expand_grid(params: Mapping[str, str]) -> list[Combination]:
     """Return every combination of values such as 1..4 and a,b. Raises UsageError."""
     return combine({name: parse_axis(name, text) for name, text in params.items()})
 
 
-def expand_values(params: Mapping[str, object]) -> list[Point]:
+def expand_values(params: Mapping[str, object]) -> list[Combination]:
     """Return every combination of lists of Python values. Raises UsageError."""
     return combine(
         {
@@ -38,7 +38,7 @@ def expand_values(params: Mapping[str, object]) -> list[Point]:
     )
 
 
-def combine(params: Mapping[str, Sequence[str]]) -> list[Point]:
+def combine(params: Mapping[str, Sequence[str]]) -> list[Combination]:
     """Return the Cartesian product of the values. Raises UsageError if it is too large."""
     axes = params.values()
     if (size := prod(map(len, axes))) > MAX_COMBINATIONS:

@@ -1,7 +1,7 @@
 """Plans a sweep (a set of independent checks) of models that users write in Python.
 
-There is one job for each model, *point* (a combination of parameter values) and *world* ("real" or
-"ideal" links).
+There is one job for each model, *combination* of parameter values and *world* ("real" or "ideal"
+links).
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.model.rubric import Rubric
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
-from .grid import Point
+from .grid import Combination
 from .kept_models import KeepingBuilder
 from .rows import JobChecker, JobLimits, exception_columns
 from .several import (
@@ -80,7 +80,7 @@ class SweptModel(NamedTuple):
 
 @dataclass(frozen=True)
 class NetworkChecker(JobChecker):
-    """Runs jobs whose payload is a grid point, a world and the index of a model."""
+    """Runs jobs whose payload is a combination, a world and the index of a model."""
 
     models: Sequence[SweptModel]
     properties: tuple[str, ...]
@@ -90,11 +90,11 @@ class NetworkChecker(JobChecker):
 
     def identify(self, job: Job) -> JobRow:
         """Return the columns that name the job's model, parameter values and world."""
-        point, world, index = job.payload
+        combination, world, index = job.payload
         model = self.models[index]
-        label = " ".join(f"{name}={value}" for name, value in point.items())
+        label = " ".join(f"{name}={value}" for name, value in combination.items())
         names: JobRow = {"place": model.place, "network": model.name}
-        names |= {"params": point, "label": label, "world": world}
+        names |= {"params": combination, "label": label, "world": world}
         return titled(names, model.title) if len(self.models) > 1 else names
 
     def __call__(self, job: Job) -> JobRow:
@@ -117,9 +117,10 @@ class NetworkChecker(JobChecker):
         from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
         from roamcheck.checker.hunts.networks.system import hunt_of
 
-        point, world, index = job.payload
+        combination, world, index = job.payload
         target, context = self.models[index].target.unpack()
-        params = as_params({k: v for k, v in point.items() if k not in rubric.graph_parameters()})
+        of_graph = rubric.graph_parameters()
+        params = as_params({k: v for k, v in combination.items() if k not in of_graph})
         try:
             hunt = hunt_of(
                 target, COST_SIZES, (), "that", import_context=context, params=params, world=world
@@ -134,9 +135,9 @@ class NetworkChecker(JobChecker):
         Raises ModelError if this process has other versions of the model's libraries than the
         driver.
         """
-        point, world, index = job.payload
+        combination, world, index = job.payload
         target = self.models[index].target
-        system = load_point(target, point, world, self.properties, self.libraries)
+        system = load_combination(target, combination, world, self.properties, self.libraries)
         if len(self.models) > 1 and isinstance(system, NetworkSystem):
             return system.select(compared_properties(system))
         return system
@@ -152,15 +153,15 @@ class NetworkChecker(JobChecker):
 
 def plan_network(
     targets: Sequence[Target],
-    points: Sequence[Point],
+    combinations: Sequence[Combination],
     limits: JobLimits,
     worlds: Sequence[str] = (),
     properties: Sequence[str] = (),
 ) -> SweepPlan:
     """Return the plan of a sweep over the models' present code. Raises UsageError and ModelError.
 
-    The plan has a job for each of `points` in each of `worlds` (empty: the model's own world).
-    `properties` names the properties to check, and empty means all.
+    The plan has a job for each of `combinations` in each of `worlds` (empty: the model's own
+    world). `properties` names the properties to check, and empty means all.
     """
     limits.validate()
     titles = titles_of(targets)
@@ -172,8 +173,9 @@ def plan_network(
     late_start_note = ""
     for target, title in zip(targets, titles, strict=True):
         with naming_errors(target, targets):
-            shipped = ship(target, points)
-            system = load_sample(shipped, points, worlds[0] if worlds else None).select(properties)
+            shipped = ship(target, combinations)
+            system = load_sample(shipped, combinations, worlds[0] if worlds else None)
+            system = system.select(properties)
             own_inputs, own_libraries = model_inputs(system, shipped, worlds)
         models.append(SweptModel(shipped, system.name, system.file or system.name, title))
         systems.append(system)
@@ -197,33 +199,33 @@ def plan_network(
         libraries=libraries,
         late_start_note=late_start_note,
     )
-    jobs = JobList(grid_jobs(signature(asked), points, worlds, len(models)))
+    jobs = JobList(grid_jobs(signature(asked), combinations, worlds, len(models)))
     return SweepPlan(
         kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker, notes=notes
     )
 
 
-def ship_point(
-    target: Target, point: Point, worlds: Sequence[str], properties: Sequence[str]
+def ship_combination(
+    target: Target, combination: Combination, worlds: Sequence[str], properties: Sequence[str]
 ) -> tuple[Callable[[], System], dict[str, object]]:
     """Return a picklable loader of one configuration, and the inputs that its results depend on."""
     world = worlds[0] if worlds else None
-    shipped = ship(target, [point])
-    system = load_sample(shipped, [point], world).select(properties)
+    shipped = ship(target, [combination])
+    system = load_sample(shipped, [combination], world).select(properties)
     inputs, libraries = model_inputs(system, shipped, worlds[:1])
-    load = partial(load_point, shipped, point, world, system.selected, libraries)
-    return load, {**inputs, "--set": point}
+    load = partial(load_combination, shipped, combination, world, system.selected, libraries)
+    return load, {**inputs, "--set": combination}
 
 
-def load_point(
+def load_combination(
     target: ShippedTarget,
-    point: Point,
+    combination: Combination,
     world: str | None,
     properties: Sequence[str],
     libraries: dict[str, str],
 ) -> System:
     require_libraries(libraries)
-    return target.load(params=as_params(point), world=world).select(properties)
+    return target.load(params=as_params(combination), world=world).select(properties)
 
 
 def model_inputs(
@@ -235,7 +237,7 @@ def model_inputs(
         builder.with_model(lambda _: None)  # reports a misspelt property before any work
     # Only a network with class nodes (blueprints) records the libraries that it uses.
     elif isinstance(system, NetworkSystem) and system.network.blueprints():
-        with suppress(ModelError):  # the point's job will report the error
+        with suppress(ModelError):  # the combination's job will report the error
             builder.with_model(lambda _: None)  # finds the libraries
     # `--resume` compares these inputs with the stored inputs.
     inputs: dict[str, object] = {
@@ -249,15 +251,18 @@ def model_inputs(
     return inputs, builder.library_hashes()
 
 
-def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | None) -> System:
-    """Load the model with one sample point, to test that it loads at all, and return it.
+def load_sample(
+    target: ShippedTarget, combinations: Sequence[Combination], world: str | None
+) -> System:
+    """Load the model with one sample combination, to test that it loads at all, and return it.
 
-    The first, middle and last points are tried. If all three fail, the model itself is at fault,
-    and the first error is raised. A point is skipped if it kills a forked trial process.
+    The first, middle and last combinations are tried. If all three fail, the model itself is at
+    fault, and the first error is raised. A combination is skipped if it kills a forked trial
+    process.
     """
 
     def load(index: int) -> System:
-        return target.load(params=as_params(points[index]), world=world)
+        return target.load(params=as_params(combinations[index]), world=world)
 
     def rehearse(index: int) -> None:
         logging.disable()  # the real load reports everything
@@ -266,7 +271,8 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
 
     errors: list[ModelError] = []
     deaths: list[str] = []
-    for index in dict.fromkeys([0, len(points) // 2, len(points) - 1, *range(len(points))]):
+    count = len(combinations)
+    for index in dict.fromkeys([0, count // 2, count - 1, *range(count)]):
         try:
             if may_fork_unasked():
                 with closing(ForkedFunction(rehearse)) as rehearsal:
@@ -284,17 +290,18 @@ def load_sample(target: ShippedTarget, points: Sequence[Point], world: str | Non
 
 
 def grid_jobs(
-    digest: str, points: Sequence[Point], worlds: Sequence[str | None], models: int
+    digest: str, combinations: Sequence[Combination], worlds: Sequence[str | None], models: int
 ) -> Iterator[Job]:
-    """Yield a job for each distinct point, world and model.
+    """Yield a job for each distinct combination, world and model.
 
     A world of None is the model's own. `digest` is a hash of the models and the sweep's options,
     and is part of each job's key.
     """
     keys: set[str] = set()
-    for point, world, index in product(points, worlds or [None], range(models)):
-        key = signature(digest, point, world, index) if index else signature(digest, point, world)
+    for combination, world, index in product(combinations, worlds or [None], range(models)):
+        parts = digest, combination, world
+        key = signature(*parts, index) if index else signature(*parts)
         if key not in keys:
             # Jobs are numbered from 0, without gaps for the duplicates.
-            yield Job(key, number=len(keys), payload=(point, world, index))
+            yield Job(key, number=len(keys), payload=(combination, world, index))
             keys.add(key)

@@ -1,6 +1,6 @@
 """Turn the simulations of `roamcheck evaluate` into batch jobs, and collect their results.
 
-A *point* gives the configuration, speed, protocol and seed of one simulated run.
+A `Combination` gives the configuration, speed, protocol and seed of one simulated run.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import pyarrow as pa
 
 from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.sweeps.jobs import Job, signature
-from roamcheck.checker.sweeps.plans.grid import Point
+from roamcheck.checker.sweeps.plans.grid import Combination
 from roamcheck.checker.sweeps.schema import BOOKKEEPING, Row
 from roamcheck.checker.sweeps.stores.parquet import write_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore, Store
@@ -50,17 +50,17 @@ class Evaluation:
     # evaluation has no effect, and Spark executors do not need the file.
     variants: dict[str, Variant] = field(default_factory=dict)
 
-    def config_at(self, point: Point) -> ExperimentConfig:
-        """Return the configuration of one point. Raises UsageError.
+    def config_at(self, combination: Combination) -> ExperimentConfig:
+        """Return the configuration of one combination. Raises UsageError.
 
-        The point's protocol may be followed by a space and a set of readings (interpretations of
-        ambiguous passages in the papers). AODV has no readings.
+        The combination's protocol may be followed by a space and a set of readings (interpretations
+        of ambiguous passages in the papers). AODV has no readings.
         """
-        protocol, _, readings = point["protocol"].partition(" ")
+        protocol, _, readings = combination["protocol"].partition(" ")
         overrides = {} if protocol == "aodv" else self.reading
         config = parse_config(
-            point["configuration"],
-            speed=point["speed"],
+            combination["configuration"],
+            speed=combination["speed"],
             protocol=self.variants.get(protocol, protocol),
             readings=readings,
             reading=overrides,
@@ -70,40 +70,42 @@ class Evaluation:
             self.variants[protocol] = config.variant
         return config
 
-    def key_of(self, point: Point) -> str:
+    def key_of(self, combination: Combination) -> str:
         """Return the key that identifies a run's job.
 
         The key includes a digest of the user's modified protocol, if any, so --resume notices an
         edit.
         """
-        variant = self.config_at(point).variant
+        variant = self.config_at(combination).variant
         code = [] if variant is None else [variant.digest()]
-        return signature(point, self.params, self.reading, *code)
+        return signature(combination, self.params, self.reading, *code)
 
-    def jobs(self, points: Sequence[Point]) -> Iterator[Job]:
-        """Yield a job for each distinct point. Raises UsageError for an invalid one."""
-        by_key = {self.key_of(point): point for point in points}
-        for number, (key, point) in enumerate(by_key.items()):
-            seed = int(point["seed"])
+    def jobs(self, combinations: Sequence[Combination]) -> Iterator[Job]:
+        """Yield a job for each distinct combination. Raises UsageError for an invalid one."""
+        by_key = {self.key_of(combination): combination for combination in combinations}
+        for number, (key, combination) in enumerate(by_key.items()):
+            seed = int(combination["seed"])
             # Seeds are stored as signed 64-bit integers.
             if seed.bit_length() > 63:
                 raise UsageError(f"a seed must be below 2**63, got {seed}")
-            yield Job(key=key, number=number, payload=point, seed=seed, cost=RUN_SECONDS)
+            yield Job(key=key, number=number, payload=combination, seed=seed, cost=RUN_SECONDS)
 
     def __call__(self, job: Job) -> Row:
         """Simulate the run that `job` describes, and return its row for the result store.
 
         The row has a column per metric, and the complete record as JSON under "result".
         """
-        point = job.payload
-        config = self.config_at(point)
-        record = run_record(config, int(point["seed"]))
+        combination = job.payload
+        config = self.config_at(combination)
+        record = run_record(config, int(combination["seed"]))
         return {
             "configuration": config.configuration,
             "speed": config.world.speed,
-            "protocol": point["protocol"],
+            "protocol": combination["protocol"],
             **{name: record.get(name) for name in METRICS},
-            "result": json.dumps({"set": point, "also": [self.params, self.reading], **record}),
+            "result": json.dumps(
+                {"set": combination, "also": [self.params, self.reading], **record}
+            ),
         }
 
 
@@ -132,7 +134,7 @@ def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
 
 def flatten(record: Row) -> Row:
     """Return a record as a row of runs.parquet."""
-    # "set" is the run's grid point, which includes its seed and becomes separate columns. "also"
+    # "set" is the run's combination, which includes its seed and becomes separate columns. "also"
     # (the values of --set and --reading) and "world" (the radio parameters) are nested.
     omitted = ("set", "also", "world", "seed")
     return {**record["set"], **{key: record[key] for key in record if key not in omitted}}

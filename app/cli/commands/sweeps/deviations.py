@@ -45,10 +45,10 @@ def sweep_deviations(question: DeviationSweep, next_step: Command) -> ExitCode:
     if isinstance(location, Path):
         traces = str(Path(location if out.startswith("file:") else out, "traces"))
     reporter = Reporter(question.json, traces, tell="shortest")
-    return reporter.answer_each(question, partial(sweep_point, reporter, next_step))
+    return reporter.answer_each(question, partial(sweep_combination, reporter, next_step))
 
 
-def sweep_point(reporter: Reporter, next_step: Command, question: DeviationSweep) -> ExitCode:
+def sweep_combination(reporter: Reporter, next_step: Command, question: DeviationSweep) -> ExitCode:
     target = str(question.target)
     with reporter.model_output():
         jobs = DeviationJobs(question)

@@ -29,8 +29,8 @@ def print_grid(
     """
     # A job's payload is its parameter values and its world (network assumptions), if one was
     # chosen. All jobs have the same parameters, so the first one supplies the column names.
-    first_point, world, _ = next(iter(plan.jobs)).payload
-    axes = [*first_point, *(["world"] if world else [])]
+    first_combination, world, _ = next(iter(plan.jobs)).payload
+    axes = [*first_combination, *(["world"] if world else [])]
     rows = []
     fault_models = []
     searches = 0
@@ -38,7 +38,7 @@ def print_grid(
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
         searches += len(record["searches"]) + sum(record.get("searches_omitted", {}).values())
-        values = [record["set"][name] for name in first_point]
+        values = [record["set"][name] for name in first_combination]
         if world:
             values.append(record["world"])
         label = " ".join(map("{}={}".format, axes, values)) or target

@@ -122,9 +122,9 @@ def test_few_jobs_get_a_task_each():
 
 
 def test_python_values_keep_their_types_as_parameters():
-    points = expand_values({"a": ["x", "1", "true", 1, np.int64(2), (1, 2)], "b": "one"})
-    assert [point["a"] for point in points] == ["x", "'1'", "'true'", "1", "2", "(1, 2)"]
-    assert {point["b"] for point in points} == {"one"}
+    combinations = expand_values({"a": ["x", "1", "true", 1, np.int64(2), (1, 2)], "b": "one"})
+    assert [each["a"] for each in combinations] == ["x", "'1'", "'true'", "1", "2", "(1, 2)"]
+    assert {combination["b"] for combination in combinations} == {"one"}
 
 
 @pytest.mark.parametrize(

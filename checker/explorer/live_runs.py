@@ -40,7 +40,7 @@ from roamcheck.nodes.runtime import Runtime
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
-from .plans import Planner
+from .mixes import Planner
 from .sampler import EXCEPTION, NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
 

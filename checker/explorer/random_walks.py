@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
-from .plans import Planner
+from .mixes import Planner
 from .sampler import Sampler
 from .weights import LazyWeights, Periods, Weigh, constant
 

@@ -12,7 +12,7 @@ from functools import lru_cache
 from operator import ne
 from random import Random
 
-from roamcheck.checker.explorer.plans import DIGIT_BITS
+from roamcheck.checker.explorer.mixes import DIGIT_BITS
 from roamcheck.checker.explorer.search import import_hypothesis_guide
 
 BLOCK_EXAMPLES = 32  # the examples that Hypothesis draws for one block
@@ -51,5 +51,5 @@ def drawn_mixes(block_number: int, length: int) -> list[Sequence[int]]:
             mixes.append(mix)
 
     guide = import_hypothesis_guide()
-    guide.draw_plans(keep_if_new, Random(block_number), length, BLOCK_EXAMPLES)
+    guide.draw_mixes(keep_if_new, Random(block_number), length, BLOCK_EXAMPLES)
     return mixes

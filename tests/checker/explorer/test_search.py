@@ -24,7 +24,7 @@ from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.engines import reference
-from roamcheck.checker.explorer import hypothesis_guide, plans, random_walks
+from roamcheck.checker.explorer import hypothesis_guide, mixes, random_walks
 from roamcheck.checker.explorer.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.sampler import SampledRun, Sampler, SamplingProgress, StopSampling
 from roamcheck.checker.explorer.shrinking import shrink
@@ -305,13 +305,13 @@ def test_targeting_raises_the_measure_of_the_runs(monkeypatch: pytest.MonkeyPatc
     assert total_depth("hypothesis") > 1.05 * total_depth("no targets")
 
 
-def test_a_plan_places_its_moves_at_its_positions() -> None:
+def test_a_mix_places_its_moves_at_its_positions() -> None:
     model, _ = needle(99)
     stay, move = model.steps
     model = replace(model, steps=(stay, replace(move, kind=StepKind.MAY)))
-    gaps = [plans.GAPS.index(gap) for gap in (3, 1, 4, 18, 18, 18)]
-    plan = [0, plans.EVENTS.index("move"), *gaps, *[0] * plans.PLANNED_WEIGHTS]
-    run = Sampler(model, max_steps=10).walk(0, partial(plans.Planner(model).periods, plan))
+    gaps = [mixes.GAPS.index(gap) for gap in (3, 1, 4, 18, 18, 18)]
+    mix = [0, mixes.EVENTS.index("move"), *gaps, *[0] * mixes.PLANNED_WEIGHTS]
+    run = Sampler(model, max_steps=10).walk(0, partial(mixes.Planner(model).periods, mix))
     assert run.steps == [0, 0, 1, 1, 0, 0, 0, 1, 0, 0]
 
 

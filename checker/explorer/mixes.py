@@ -1,15 +1,15 @@
-"""Turn a short list of digits, a *plan*, into the step probabilities of one random run.
+"""Turn a short list of digits, a *mix*, into the step probabilities of one random run.
 
 A run picks each step with a probability proportional to its *weight*. The weights may change at
-planned *positions* (step counts), which divide the run into *periods*. A plan can also time the
-faults and the environment's moves. No single choice of weights suits all bugs, so plans mix them:
+planned *positions* (step counts), which divide the run into *periods*. A mix can also time the
+faults and the environment's moves. No single choice of weights suits all bugs, so the mixes vary:
 
 * A bug that needs many ordinary steps is found soonest with equal weights.
 * A bug that needs a slow link is found with a weight for each link.
 * A bug that needs a fault in the middle of an exchange is found by holding the fault back.
 
 Each digit selects an entry of one of the tables below. The proportions in those tables were tuned
-on `benchmarks/hunts.py`. If a run needs more digits than its plan has, it draws them at random.
+on `benchmarks/hunts.py`. If a run needs more digits than its mix has, it draws them at random.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ T = TypeVar("T")
 DIGIT_BITS = 3
 # The first digit selects which steps share a weight. A step is one action on one link or node.
 GROUPINGS = ("all", "all", "action", "step", "step", "step", "step", "step")
-# The second digit selects what happens at the plan's positions.
+# The second digit selects what happens at the mix's positions.
 EVENTS = ("nothing", "nothing", "nothing", "new weights", "new weights", "move", "move", "move")
 GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits select the steps between two positions
 PLANNED_GAPS = 6
@@ -35,7 +35,7 @@ PLANNED_GAPS = 6
 # weight of 1e-4 delays a step until little else is enabled.
 WEIGHTS = (1e-4, 1e-4, 1 / 10, 1 / 4, 2 / 3, 3 / 2, 4, 10)
 PLANNED_WEIGHTS = 8
-PLAN_LENGTH = 2 + PLANNED_GAPS + PLANNED_WEIGHTS
+MIX_LENGTH = 2 + PLANNED_GAPS + PLANNED_WEIGHTS
 PRIORITY = 1e12  # outweighs any ratio of `WEIGHTS`
 
 
@@ -53,7 +53,7 @@ class ScaledMoves(dict[int, float]):
 
 
 class Planner:
-    """Turns plans into the weights of a model's runs."""
+    """Turns mixes into the weights of a model's runs."""
 
     def __init__(self, model: Model) -> None:
         self.is_move = [not step.kind.is_node_step for step in model.steps]
@@ -66,12 +66,12 @@ class Planner:
         """Return a single period, in which the given random weights apply for the whole run."""
         return constant(weights)
 
-    def periods(self, plan: Sequence[int], rng: Random) -> Periods:
-        """Yield the periods of a plan's run, as (step count at which the period ends, weights)."""
-        groups = self.groups.get(GROUPINGS[plan[0]])
-        event = EVENTS[plan[1]]
-        gaps = entries(GAPS, plan[2:-PLANNED_WEIGHTS], rng)
-        next_weight = entries(WEIGHTS, plan[-PLANNED_WEIGHTS:], rng).__next__
+    def periods(self, mix: Sequence[int], rng: Random) -> Periods:
+        """Yield the periods of a mix's run, as (step count at which the period ends, weights)."""
+        groups = self.groups.get(GROUPINGS[mix[0]])
+        event = EVENTS[mix[1]]
+        gaps = entries(GAPS, mix[2:-PLANNED_WEIGHTS], rng)
+        next_weight = entries(WEIGHTS, mix[-PLANNED_WEIGHTS:], rng).__next__
 
         def new_weights() -> Weights:
             return None if groups is None else LazyWeights(groups, next_weight)
@@ -103,6 +103,6 @@ def entries(table: Sequence[T], digits: Sequence[int], rng: Random) -> Iterator[
     return map(table.__getitem__, chain(digits, random_digits))
 
 
-def varied(plan: Sequence[int], rng: Random) -> list[int]:
-    """Return a plan in which about half of the digits are drawn anew."""
-    return [digit if rng.getrandbits(1) else rng.getrandbits(DIGIT_BITS) for digit in plan]
+def varied(mix: Sequence[int], rng: Random) -> list[int]:
+    """Return a mix in which about half of the digits are drawn anew."""
+    return [digit if rng.getrandbits(1) else rng.getrandbits(DIGIT_BITS) for digit in mix]

@@ -127,6 +127,12 @@ class Refinement:
         scales = (self.without(v.conflict) for v in sorted(mistimed, key=lambda v: v.length))
         return next(filter(None, scales), None)
 
+    def watch(
+        self, model: Model, observer: Callable[[Progress], None] | None
+    ) -> WideningWatch | None:
+        """Return a watch for one search of `model`, or None if no duration is rounded."""
+        return None if self.scale is None else WideningWatch(self, model, observer)
+
     def scale_after(self, result: Result, options: EngineOptions) -> Scale | None:
         """Return the scale on which to repeat an exhaustive search; None if its result is final."""
         if self.scale is None:

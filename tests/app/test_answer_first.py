@@ -253,9 +253,9 @@ def test_first_reports_the_violation_only_once(run, impatient):
 def test_path_that_does_not_replay_is_not_reported(run, impatient, monkeypatch):
     record = PathRecorder.record
 
-    def record_wrong_path(findings, model, paths, *arguments):
+    def record_wrong_path(recorder, model, paths, *arguments):
         cut = {name: replace(path, steps=path.steps[:-1]) for name, path in paths.items()}
-        record(findings, model, cut, *arguments)
+        record(recorder, model, cut, *arguments)
 
     monkeypatch.setattr(PathRecorder, "record", record_wrong_path)
     process = run("check")

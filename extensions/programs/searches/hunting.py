@@ -42,7 +42,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
-from roamcheck.programs.live.confirmation.leads import Lead, Leads
+from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailure, UnconfirmedFailures
 from roamcheck.programs.live.model import LiveModel, OwnRandom
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.planned.improvised import Decisions, ImprovisedExecution, Prompter
@@ -51,7 +51,7 @@ from roamcheck.programs.model.nodes import precision_in
 
 from .deviations.driver import ENGINE, found_verdicts, use_common_clock
 from .deviations.outcomes import NEVER_QUIESCENT
-from .deviations.runner import failing, lead_of
+from .deviations.runner import failing, failure_of
 from .deviations.scrutiny import SearchCoverage, ThoroughObserver
 from .random_deviations import LateFaultPrompter, RandomPrompter
 
@@ -121,7 +121,7 @@ class ProgramHunt:
         self.habits = Habits()
         self.steps = 0
         # The next three attributes describe the run that has failed.
-        self.leads: dict[str, Lead] = {}
+        self.unconfirmed: dict[str, UnconfirmedFailure] = {}
         self.decisions: Decisions = {}
         self.last_point = 0
 
@@ -141,7 +141,9 @@ class ProgramHunt:
         return execution
 
     def keep(self, execution: ImprovisedExecution, live: LiveModel) -> None:
-        self.leads |= {name: lead_of(execution, name, live.ledger) for name in failing(execution)}
+        self.unconfirmed |= {
+            name: failure_of(execution, name, live.ledger) for name in failing(execution)
+        }
         self.decisions = execution.decisions
         self.last_point = execution.prompter.last_point
 
@@ -162,10 +164,10 @@ class ProgramHunt:
     def run_on(self, model: Model, seed: int, tries: int) -> ForwardReport:
         live = self.live_model(model)
         self.steps = 0
-        self.leads = {}
+        self.unconfirmed = {}
         natural = last = self.natural_run(live)
         if self.builder.has_all_starts and not failing(natural):
-            Confirmer(live, Leads()).spot_check(natural.run)
+            Confirmer(live, UnconfirmedFailures()).spot_check(natural.run)
 
         def prompter(number: int) -> Prompter:
             return RandomPrompter(natural, OwnRandom(f"{seed} {number}"), self.is_uniform)
@@ -274,17 +276,17 @@ class ProgramHunt:
     # ---- confirming ------------------------------------------------------------------------------
 
     def confirm(self, name: str) -> Result:
-        names = [*self.leads]
+        names = [*self.unconfirmed]
         self.steps = 0
         with shrinking():
             self.builder.with_model(partial(self.drop_deviations, name))
         self.builder.has_all_starts = True
         self.builder.discard_model()
-        leads = Leads([[self.leads[each] for each in names]])
+        unconfirmed = UnconfirmedFailures([[self.unconfirmed[each] for each in names]])
 
         def attempt(model: Model) -> Result:
             live = self.live_model(model)
-            ending = Confirmer(live, leads).finish()
+            ending = Confirmer(live, unconfirmed).finish()
             if ending.is_interrupted:
                 raise KeyboardInterrupt
             verdicts = dict.fromkeys(names, NOT_REPEATED) | found_verdicts(live.ledger, ending)
@@ -306,7 +308,7 @@ class ProgramHunt:
                     execution = self.execute(live, partial(Prompter, kept, self.last_point))
                 except (HandlerError, Unrepeatable):  # the nodes do not start with these choices
                     continue
-                was_suspected = self.leads[name].calm is not None
+                was_suspected = self.unconfirmed[name].calm is not None
                 if name in (failing(execution) if was_suspected else execution.run.failures):
                     self.keep(execution, live)
 

@@ -4,8 +4,8 @@ The runs use *live objects*: real program instances that only go forward. The al
 *graph* of stored states, where a program's step is about a hundred times slower. So these runs keep
 using live objects even after an exception has been found.
 
-A *lead* is a failure that has yet to be confirmed. Confirming it often rebuilds the model, which
-restarts the search with the same seeds. So leads are stored by seed, and survive the restart.
+Confirming a failure often rebuilds the model, which restarts the search with the same seeds. So
+unconfirmed failures are stored by seed, and survive the restart.
 """
 
 from __future__ import annotations
@@ -22,23 +22,23 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
-from roamcheck.programs.live.confirmation.leads import Lead, Leads
+from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailure, UnconfirmedFailures
 from roamcheck.programs.live.executor import SamplingExecutor
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.observer import ProgramObserver
 from roamcheck.programs.live.replays import LiveRun, RandomStart, Turn
 
 from .alternation import Alternation
-from .random_leads import RandomLeads
+from .random_failures import RandomFailures
 from .weights import ProgramPlanner, choice_rates
 
 
 @dataclass
-class FoundLeads:
-    """The leads of one search's random runs, through all builds of its model."""
+class FoundFailures:
+    """The unconfirmed failures of one search's random runs, through all builds of its model."""
 
-    leads: Leads = field(default_factory=Leads)
-    by_seed: dict[int, list[Lead]] = field(default_factory=dict)
+    unconfirmed: UnconfirmedFailures = field(default_factory=UnconfirmedFailures)
+    by_seed: dict[int, list[UnconfirmedFailure]] = field(default_factory=dict)
 
 
 class ProgramRuns(LiveRuns):
@@ -52,7 +52,7 @@ class ProgramRuns(LiveRuns):
         builder: NetworkBuilder,
         sampler: Sampler,
         memory: Memory,
-        found: FoundLeads,
+        found: FoundFailures,
         alternation: Alternation | None,
     ) -> None:
         """Prepare to sample a new build. `memory`, `found` and `alternation` outlive the build.
@@ -63,8 +63,8 @@ class ProgramRuns(LiveRuns):
         super().__init__(sampler, memory, self.live.executor, self.live.observer)
         self.found = found
         self.alternation = alternation
-        self.random_leads = RandomLeads(self.live, found.leads)
-        self.confirmer = Confirmer(self.live, found.leads, self.random_leads.shrink)
+        self.random_failures = RandomFailures(self.live, found.unconfirmed)
+        self.confirmer = Confirmer(self.live, found.unconfirmed, self.random_failures.shrink)
 
     @override
     def sample(self, seed: int, weigh: Weigh) -> bool:
@@ -75,23 +75,23 @@ class ProgramRuns(LiveRuns):
 
     @override
     def judge(self, seed: int, weigh: Weigh) -> bool:
-        """Count the run with this seed, confirm its leads, and return whether it has any."""
+        """Count the run with this seed, confirm its failures, and return whether it has any."""
         found = self.found
-        # A Ctrl-C was put off so that an earlier lead could still be confirmed.
-        if found.leads.is_interrupted:
+        # A Ctrl-C was put off so that an earlier failure could still be confirmed.
+        if found.unconfirmed.is_interrupted:
             raise KeyboardInterrupt
-        if leads := found.by_seed.get(seed):  # from before a rebuild
-            self.count(leads[0].sampled_length)
-        elif leads := self.leads_of_new_run(seed, weigh):
-            found.by_seed[seed] = leads
-            found.leads.by_run.append(leads)
+        if failures := found.by_seed.get(seed):  # from before a rebuild
+            self.count(failures[0].sampled_length)
+        elif failures := self.failures_of_new_run(seed, weigh):
+            found.by_seed[seed] = failures
+            found.unconfirmed.by_run.append(failures)
         else:
             return False
-        self.confirmer.examine(leads)
+        self.confirmer.examine(failures)
         return True
 
-    def leads_of_new_run(self, seed: int, weigh: Weigh) -> list[Lead]:
-        """Make and count the run of this seed, and return its leads.
+    def failures_of_new_run(self, seed: int, weigh: Weigh) -> list[UnconfirmedFailure]:
+        """Make and count the run of this seed, and return its failures.
 
         Raises NeedsGraph if the search must fall back on stored states.
         """
@@ -106,8 +106,8 @@ class ProgramRuns(LiveRuns):
             self.confirmer.spot_check(run, length)
             raise NeedsGraph
         self.count(length)
-        if leads := self.random_leads.leads_of(run):
-            return leads
+        if failures := self.random_failures.failures_of(run):
+            return failures
         # Also check a few passing runs for impure code.
         if self.sampler.run_count in live_runs.SPOT_CHECKS:
             self.confirmer.spot_check(run)

@@ -14,7 +14,7 @@ from roamcheck.checker.explorer import live_runs
 from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.following import StepFollower
-from roamcheck.programs.searches.random_leads import RandomLeads
+from roamcheck.programs.searches.random_failures import RandomFailures
 from support.commands import press_ctrl_c
 from support.tables import sample as sample_rows
 
@@ -48,13 +48,13 @@ def repeats(monkeypatch):
 def test_every_sampled_state_is_one_of_the_guarded_model(name, monkeypatch, repeats):
     followed = []
 
-    def follow(random_leads, run):
-        lockstep = Confirmer(random_leads.live, random_leads.leads).lockstep
-        follower = StepFollower(lockstep, random_leads.ledger.graph, (), compares_all=True)
+    def follow(random_failures, run):
+        lockstep = Confirmer(random_failures.live, random_failures.unconfirmed).lockstep
+        follower = StepFollower(lockstep, random_failures.ledger.graph, (), compares_all=True)
         followed.append(len(follower.follow(run).steps))
         return []
 
-    monkeypatch.setattr(RandomLeads, "leads_of", follow)
+    monkeypatch.setattr(RandomFailures, "failures_of", follow)
     examples = 3 if name in ("crash", "tcp") else 6
     result = sample(NETWORKS[name](), examples=examples, steps=40, strategy="swarm")
     assert result.stats.live_examples == len(followed) == examples

@@ -13,7 +13,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.programs import restoring
 from roamcheck.programs.live import ending, replays
 from roamcheck.programs.live.confirmation import confirmer, following
-from roamcheck.programs.searches import random_leads
+from roamcheck.programs.searches import random_failures
 from roamcheck.programs.searches import random_runs as runs
 from support.commands import press_ctrl_c
 
@@ -334,7 +334,7 @@ def test_the_phase_outlasts_the_rounds_of_a_slow_timer(monkeypatch):
 
 
 def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
-    monkeypatch.setattr(random_leads, "lengthen", None)
+    monkeypatch.setattr(random_failures, "lengthen", None)
     with pytest.raises(ModelError, match="returned 1"):
         sampled(Network({"c": Counting()}, eventually_always=[lambda c: 1]))
 

@@ -3,6 +3,6 @@
 Fast runs use *live objects*: real programs, with no checks of determinism. So their steps are taken
 again on the *guarded model*, which has those checks and which `check` searches.
 
-A *lead* is a failure that awaits confirmation. A *suspicion* is a liveness property that stayed
-unmet for long, although no cycle shows that it always will.
+A *suspicion* is a liveness property that stayed unmet for long, although no cycle shows that it
+always will.
 """

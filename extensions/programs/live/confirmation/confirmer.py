@@ -1,15 +1,15 @@
 """Confirm the failures that a search of asyncio programs finds, and record them as traces.
 
 For speed, searches run on real (*live*) program objects, without the guards that check determinism.
-A failure there is only a *lead*. It becomes a violation once its steps also fail on the *guarded
-model*, which `check` searches. That may take long, so the lead is first announced and saved as
+A failure there is *unconfirmed*. It becomes a violation once its steps also fail on the *guarded
+model*, which `check` searches. That may take long, so the failure is first announced and saved as
 unconfirmed.
 
 A run may end with a *calm phase*, which has no faults. A liveness property that stays unmet there
-gives a kind of lead called a suspicion.
+gives a kind of failure called a suspicion.
 
 Any step may ask for a rebuild of the model. The search then starts a new attempt, and keeps only
-its `Leads`.
+its `UnconfirmedFailures`.
 """
 
 from __future__ import annotations
@@ -41,85 +41,86 @@ from roamcheck.programs.live.replays import LiveRun
 from .chosen_outcomes import ChosenOutcomes
 from .following import Diverges, StepFollower
 from .lassos import extend_to_cycle
-from .leads import Effort, Lead, Leads
-from .stored_leads import encode_lead
+from .stored_failures import encode_failure
 from .stuck_tasks import stuck_point
+from .unconfirmed import Effort, UnconfirmedFailure, UnconfirmedFailures
 
 CYCLE_STEPS = 150  # the steps of a calm phase in which the guarded model looks for a cycle
 # A suspicion's trace shows at least this many calm steps, if the property is false by then.
 SHOWN_CALM_STEPS = 20
 SPOT_CHECK_STEPS = 20
-# After Ctrl-C, a lead is still confirmed if that takes at most GRACE_SECONDS, or at most
+# After Ctrl-C, a failure is still confirmed if that takes at most GRACE_SECONDS, or at most
 # GRACE_STEPS.
 GRACE_SECONDS = 2
 GRACE_STEPS = 30
 
 
 class Confirmer:
-    """Confirms leads during one attempt, and records the results in the search's `ledger`."""
+    """Confirms failures during one attempt, and records the results in the search's `ledger`."""
 
     def __init__(
-        self, live: LiveModel, leads: Leads, shrink: Callable[[Lead], None] | None = None
+        self,
+        live: LiveModel,
+        unconfirmed: UnconfirmedFailures,
+        shrink: Callable[[UnconfirmedFailure], None] | None = None,
     ) -> None:
-        """Prepare to confirm `leads`, which may be from earlier attempts. `shrink` shortens a
-        lead.
-        """
+        """Prepare to confirm failures, also those of earlier attempts. `shrink` shortens one."""
         self.live = live
         self.builder = live.builder
         self.ledger = live.ledger
         self.executor = live.executor
         self.properties = live.properties
-        self.leads = leads
+        self.unconfirmed = unconfirmed
         self.shrink = shrink
-        self.examined: set[Lead] = set()  # in this attempt
-        self.unconfirmed: dict[str, Unknown] = {}  # verdicts of unconfirmed leads, by property
+        self.examined: set[UnconfirmedFailure] = set()  # in this attempt
+        self.unknowns: dict[str, Unknown] = {}  # verdicts of unconfirmed failures, by property
 
-    def unexamined(self) -> list[list[Lead]]:
-        """Return the leads of each run that this attempt has yet to deal with."""
-        return [leads for leads in self.leads.by_run if leads[0] not in self.examined]
+    def unexamined(self) -> list[list[UnconfirmedFailure]]:
+        """Return the failures of each run that this attempt has yet to deal with."""
+        return [found for found in self.unconfirmed.by_run if found[0] not in self.examined]
 
-    def examine(self, found: Sequence[Lead]) -> None:
-        """Shrink and confirm the leads that one run has found.
+    def examine(self, found: Sequence[UnconfirmedFailure]) -> None:
+        """Shrink and confirm the failures that one run has found.
 
-        Each lead is first stored as unconfirmed, so that it is not lost if the search stops.
+        Each failure is first stored as unconfirmed, so that it is not lost if the search stops.
         """
         self.examined.update(found)
-        leads = [lead for lead in found if self.ledger.indices(lead.name)]
-        for lead in leads:
-            if self.executor.tick is not None and not any(map(is_tick, lead.steps)):
-                self.live.guarded(self.add_waits, lead)
-            lead.move_to(self.executor.model)
-            self.keep(lead)
+        failures = [failure for failure in found if self.ledger.indices(failure.name)]
+        for failure in failures:
+            if self.executor.tick is not None and not any(map(is_tick, failure.steps)):
+                self.live.guarded(self.add_waits, failure)
+            failure.move_to(self.executor.model)
+            self.keep(failure)
         try:
-            for lead in leads:
-                if self.shrink and lead.needs_shrinking and not self.leads.is_interrupted:
-                    self.shrink(lead)
-                    self.keep(lead)
-                obstacle = self.confirm(lead)
-                self.unconfirmed.pop(lead.name, None)
+            for failure in failures:
+                if self.shrink and failure.needs_shrinking and not self.unconfirmed.is_interrupted:
+                    self.shrink(failure)
+                    self.keep(failure)
+                obstacle = self.confirm(failure)
+                self.unknowns.pop(failure.name, None)
                 if obstacle is not None:
-                    self.unconfirmed[lead.name] = self.verdict_of(lead, obstacle)
+                    self.unknowns[failure.name] = self.verdict_of(failure, obstacle)
         except RebuildModel:
-            self.leads.poll_interrupt()  # the next attempt would miss a pending Ctrl-C
+            self.unconfirmed.poll_interrupt()  # the next attempt would miss a pending Ctrl-C
             raise
         self.live.renew_observer()
 
     def finish(self) -> Ending:
-        """Confirm all leads that this attempt has not examined yet, and return how it ended."""
+        """Confirm all failures that this attempt has not examined yet, and return how it ended."""
         ledger = self.ledger
         self.live.renew_observer()
-        for leads in self.unexamined():
+        for failures in self.unexamined():
             # A rebuild has reset the counts of runs and steps. Restore them to at least their
-            # values when the lead was found.
+            # values when the failure was found.
             counts = Effort.of(ledger)
-            ledger.run_count, ledger.steps, ledger.max_depth = max(counts, leads[0].effort)
+            ledger.run_count, ledger.steps, ledger.max_depth = max(counts, failures[0].effort)
             ledger.live_runs += ledger.run_count - counts.runs
             try:
-                self.examine(leads)
+                self.examine(failures)
             except KeyboardInterrupt:
-                # Go on despite Ctrl-C: the other leads must be reported, and may confirm quickly.
-                self.leads.note_interrupt()
-        return Ending(self.leads.is_interrupted, unconfirmed=self.unconfirmed)
+                # Go on despite Ctrl-C: other failures must be reported, and may confirm quickly.
+                self.unconfirmed.note_interrupt()
+        return Ending(self.unconfirmed.is_interrupted, unconfirmed=self.unknowns)
 
     @cached_property
     def lockstep(self) -> NetworkLockstep:
@@ -138,7 +139,7 @@ class Confirmer:
     def require_all_outcomes(self) -> None:
         """If any outcome of a step was skipped, rebuild the model, and compute all from then on."""
         if self.chosen.has_omitted:
-            self.leads.needs_all_outcomes = True
+            self.unconfirmed.needs_all_outcomes = True
             # The same model is wanted, only without the incomplete results that it has memoized.
             raise RebuildWith(NOTHING_LEARNED)
 
@@ -155,50 +156,52 @@ class Confirmer:
         except Diverges:
             raise NeedsGraph from None
 
-    def add_waits(self, lead: Lead) -> None:
-        """Insert steps that let time pass into a lead's run.
+    def add_waits(self, failure: UnconfirmedFailure) -> None:
+        """Insert steps that let time pass into a failure's run.
 
-        The lead was found while each program had its own clock. The rebuilt model has one shared
+        The failure was found while each program had its own clock. The rebuilt model has one shared
         clock, which needs these steps.
         """
-        moved = replace(lead)  # a rebuild may interrupt this
+        moved = replace(failure)  # a rebuild may interrupt this
         moved.move_to(self.executor.model)
-        run = LiveRun.begin(self.live.observer, lead.origin)
+        run = LiveRun.begin(self.live.observer, failure.origin)
         for turn in moved.turns:
             run.take_when_due(turn)
-        lead.turns = run.turns
-        lead.steps = moved.steps
-        lead.found_length = max(lead.found_length, len(run.turns))
+        failure.turns = run.turns
+        failure.steps = moved.steps
+        failure.found_length = max(failure.found_length, len(run.turns))
 
-    def keep(self, lead: Lead) -> None:
-        """Report a lead as unconfirmed, and store that verdict in case the search is
+    def keep(self, failure: UnconfirmedFailure) -> None:
+        """Report a failure as unconfirmed, and store that verdict in case the search is
         interrupted.
         """
-        self.unconfirmed[lead.name] = self.verdict_of(
-            lead, "the search was interrupted before that was confirmed"
+        self.unknowns[failure.name] = self.verdict_of(
+            failure, "the search was interrupted before that was confirmed"
         )
         announce = self.ledger.recorder.on_unconfirmed
-        if announce is not None and not self.is_goal(lead.name):
-            announce([self.verdict_of(lead, "that is not confirmed yet")])
+        if announce is not None and not self.is_goal(failure.name):
+            announce([self.verdict_of(failure, "that is not confirmed yet")])
 
     def is_goal(self, name: str) -> bool:
         return name in self.properties and self.properties[name].kind is PropertyKind.REACHABILITY
 
-    def verdict_of(self, lead: Lead, obstacle: str) -> Unconfirmed:
+    def verdict_of(self, failure: UnconfirmedFailure, obstacle: str) -> Unconfirmed:
         """Return an `unknown` verdict that says what was seen, and carries the run.
 
         `obstacle` says why there is no trace.
         """
-        finding = "fails" if lead.calm is None or lead.name == NO_EXCEPTION else "does not settle"
-        if self.is_goal(lead.name):
+        finding = (
+            "fails" if failure.calm is None or failure.name == NO_EXCEPTION else "does not settle"
+        )
+        if self.is_goal(failure.name):
             finding = "reaches it"
-        steps = plural(len(lead.turns), "step")
+        steps = plural(len(failure.turns), "step")
         system = self.builder.system
         return Unconfirmed(
-            f"run {lead.effort.runs} {finding} on live objects after {steps}, but {obstacle}",
-            name=lead.name,
+            f"run {failure.effort.runs} {finding} on live objects after {steps}, but {obstacle}",
+            name=failure.name,
             stem=system.trace_files.stem or system.name,
-            text=encode_lead(lead, system, self.ledger.model),
+            text=encode_failure(failure, system, self.ledger.model),
         )
 
     def on_confirmed_step(self, total: int, number: int) -> None:
@@ -208,40 +211,40 @@ class Confirmer:
         most GRACE_STEPS.
         """
         self.ledger.show_progress(f"confirming step {number:,} of {total:,}")
-        self.leads.poll_interrupt()
-        since = self.leads.interrupted_at
+        self.unconfirmed.poll_interrupt()
+        since = self.unconfirmed.interrupted_at
         if since is not None and total > GRACE_STEPS and monotonic() > since + GRACE_SECONDS:
             raise KeyboardInterrupt
 
-    def confirm(self, lead: Lead) -> str | None:
-        """Confirm a lead and record the result. Return None, or the reason why confirmation failed.
+    def confirm(self, failure: UnconfirmedFailure) -> str | None:
+        """Confirm a failure and record the result. Return None, or why it was not confirmed.
 
-        The lead is replayed on live objects, and that run is followed on the guarded model. A
+        The failure is replayed on live objects, and that run is followed on the guarded model. A
         violation there gives a trace. A suspicion stands if the property is false there too. If the
         guarded model does not fail, and no reason is known, `reject` reports that.
         """
         ledger = self.ledger
-        name = lead.name
+        name = failure.name
         indices = self.ledger.indices(name)
         if not indices:
             return None
-        if name == NO_EXCEPTION and lead.calm is not None:
-            return self.confirm_dead_task(lead)
-        # `length` leaves out the calm phase, which only a suspicion (`lead.calm`) has.
-        live, length, loop = self.live.guarded(self.replayed, lead)
+        if name == NO_EXCEPTION and failure.calm is not None:
+            return self.confirm_dead_task(failure)
+        # `length` leaves out the calm phase, which only a suspicion (`failure.calm`) has.
+        live, length, loop = self.live.guarded(self.replayed, failure)
         stuck = length
-        if lead.calm is not None and loop is None:
-            live, stuck = self.live.guarded(self.replayed_until_stuck, lead)
-        fails = name in live.failures or lead.calm is not None
-        if not fails and lead.layout is not ledger.model.layout:
-            return None  # the lead relied on an assumption that a rebuild has dropped
+        if failure.calm is not None and loop is None:
+            live, stuck = self.live.guarded(self.replayed_until_stuck, failure)
+        fails = name in live.failures or failure.calm is not None
+        if not fails and failure.layout is not ledger.model.layout:
+            return None  # the failure relied on an assumption that a rebuild has dropped
         # Also look for an exception, which any step on the way may raise.
         sought = indices | (ledger.pending & {EXCEPTION})
         steps = len(live.taken)
         if loop is None:
             steps = min(steps, max(length + CYCLE_STEPS, stuck))
         on_step = partial(self.on_confirmed_step, steps)
-        chosen = None if self.leads.needs_all_outcomes else self.chosen
+        chosen = None if self.unconfirmed.needs_all_outcomes else self.chosen
         follower = StepFollower(self.lockstep, ledger.graph, sought, on_step=on_step, chosen=chosen)
         try:
             run = follower.follow(live, steps, checked_from=length)
@@ -250,25 +253,28 @@ class Confirmer:
         if name != NO_EXCEPTION and EXCEPTION in run.violations:  # in another outcome of a step
             ledger.record(run)
             # The exception has its trace now, so a second try does not stop at it.
-            return self.confirm(lead)
+            return self.confirm(failure)
         if loop is not None and not run.is_over and len(run.steps) == steps:
             run.close_cycle(loop)
         if any(start is not None for _, start in run.violations.values()):
             self.require_all_outcomes()  # a cycle's fairness depends on all outcomes
         if run.violations:
-            ledger.record(run, lead.found_length, lead.deviations)
+            ledger.record(run, failure.found_length, failure.deviations)
             # `no_exception` may appear twice among the pending properties. One trace settles both.
             if name == NO_EXCEPTION:
                 ledger.pending -= indices
-        elif lead.calm is not None and (end := self.false_at(run, name, length, stuck)) is not None:
+        elif (
+            failure.calm is not None
+            and (end := self.false_at(run, name, length, stuck)) is not None
+        ):
             ledger.suspicions[name] = Suspected(
-                str(lead.calm),
+                str(failure.calm),
                 initial=run.initial,
                 steps=tuple(run.steps[:end]),
                 calm_start=length,
-                calm_steps=lead.calm.steps,
-                calm_seconds=round(lead.calm.seconds, 6),
-                deviations=lead.deviations,
+                calm_steps=failure.calm.steps,
+                calm_seconds=round(failure.calm.seconds, 6),
+                deviations=failure.deviations,
             )
         elif follower.has_raised:
             return "an exception in another outcome of a step keeps it from being confirmed"
@@ -279,29 +285,29 @@ class Confirmer:
             return self.reject(name, live, f"the same steps do not fail {again}")
         return None
 
-    def confirm_dead_task(self, lead: Lead) -> str | None:
+    def confirm_dead_task(self, failure: UnconfirmedFailure) -> str | None:
         """Confirm that a task raised an unretrieved exception. Return None, or why that failed.
 
         This is recorded only as a suspicion, since an endless loop might yet retrieve the
         exception.
         """
-        live, deaths = self.live.guarded(self.replayed_with_deaths, lead)
+        live, deaths = self.live.guarded(self.replayed_with_deaths, failure)
         if not deaths:
-            is_outdated = lead.layout is not self.ledger.model.layout
+            is_outdated = failure.layout is not self.ledger.model.layout
             return None if is_outdated else "no task fails a second time"
         text, death = next(iter(deaths.items()))
         # Include later delays and faults, which may be why nothing retrieves the exception.
-        length = max([death, *(each.step for each in lead.deviations or ())])
+        length = max([death, *(each.step for each in failure.deviations or ())])
         on_step = partial(self.on_confirmed_step, length)
-        chosen = None if self.leads.needs_all_outcomes else self.chosen
+        chosen = None if self.unconfirmed.needs_all_outcomes else self.chosen
         follower = StepFollower(
             self.lockstep, self.ledger.graph, (), on_step=on_step, chosen=chosen
         )
         try:
             run = follower.follow(live, length)
         except Diverges as diverges:
-            return self.reject(lead.name, live, str(diverges))
-        self.ledger.suspicions[lead.name] = Suspected(
+            return self.reject(failure.name, live, str(diverges))
+        self.ledger.suspicions[failure.name] = Suspected(
             f"{text}, and nothing has retrieved the exception; the programs are never quiescent, so"
             " something still might",
             initial=run.initial,
@@ -309,19 +315,19 @@ class Confirmer:
             calm_start=len(run.steps),
             calm_steps=len(live.taken) - len(run.steps),
             calm_seconds=live.seconds_since(length),
-            deviations=lead.deviations,
+            deviations=failure.deviations,
         )
         return None
 
-    def replayed_with_deaths(self, lead: Lead) -> tuple[LiveRun, dict[str, int]]:
-        """Replay a lead. Return its run, and the step at which each failed task raised.
+    def replayed_with_deaths(self, failure: UnconfirmedFailure) -> tuple[LiveRun, dict[str, int]]:
+        """Replay a failure. Return its run, and the step at which each failed task raised.
 
         Only tasks whose exception is still unretrieved at the end are listed, by their description.
         """
         observer = self.live.observer
-        live = LiveRun.begin(observer, lead.origin)
+        live = LiveRun.begin(observer, failure.origin)
         deaths = dict.fromkeys(observer.dead_tasks(live.state), 0)
-        for turn in lead.turns:
+        for turn in failure.turns:
             live.take_when_due(turn)
             dead = observer.dead_tasks(live.state)
             deaths = {text: deaths.get(text, len(live.taken)) for text in dead}
@@ -335,27 +341,27 @@ class Confirmer:
         prop = self.properties.get(name)
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
-    def replayed(self, lead: Lead) -> tuple[LiveRun, int, int | None]:
-        """Return the run of a lead, its length before the calm phase, and where a cycle begins.
+    def replayed(self, failure: UnconfirmedFailure) -> tuple[LiveRun, int, int | None]:
+        """Return the run of a failure, its length before the calm phase, and where a cycle begins.
 
         A cycle is sought only if the programs share one clock. Otherwise the guarded model notices
         cycles itself.
         """
-        live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
+        live = LiveRun.replay(self.live.observer, failure.origin, failure.turns, failure.name)
         length = len(live.taken)
         # For a suspicion, add calm steps until a state repeats.
         loop = None
-        if lead.calm is not None and self.executor.layout.learned.has_common_clock:
+        if failure.calm is not None and self.executor.layout.learned.has_common_clock:
             loop = extend_to_cycle(CalmPhase(live))
         return live, length, loop
 
-    def replayed_until_stuck(self, lead: Lead) -> tuple[LiveRun, int]:
+    def replayed_until_stuck(self, failure: UnconfirmedFailure) -> tuple[LiveRun, int]:
         """Replay a suspicion that has no cycle. Return its run, and the step at which progress
         ended.
         """
-        assert lead.calm is not None
-        live = LiveRun.replay(self.live.observer, lead.origin, lead.turns, lead.name)
-        steps = max(lead.calm.steps, CYCLE_STEPS)
+        assert failure.calm is not None
+        live = LiveRun.replay(self.live.observer, failure.origin, failure.turns, failure.name)
+        steps = max(failure.calm.steps, CYCLE_STEPS)
         return live, stuck_point(
             CalmPhase(live, on_step=partial(self.on_confirmed_step, steps)), steps
         )

@@ -19,8 +19,8 @@ from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.programs.live.model import LiveModel
 
 from .confirmer import Confirmer
-from .leads import Leads
-from .stored_leads import decode_lead
+from .stored_failures import decode_failure
+from .unconfirmed import UnconfirmedFailures
 
 CONFIRMED = "the search left this run unconfirmed; this replay has confirmed it"
 
@@ -28,30 +28,30 @@ CONFIRMED = "the search left this run unconfirmed; this replay has confirmed it"
 def confirmed_trace(system: NetworkSystem, recording: NetworkRecording) -> Trace:
     """Return the trace of the recorded failure or suspicion. Raises ReplayMismatch, FileError."""
     builder = NetworkBuilder(system)
-    leads = Leads()
+    unconfirmed = UnconfirmedFailures()
     engine = recording.header.engine
 
     def attempt(model: Model) -> Trace:
         ledger = RunLedger(model)
         live = LiveModel(builder, ledger)
-        lead = decode_lead(recording)
-        if not ledger.indices(lead.name):
-            raise ReplayMismatch(f"the model has no property {lead.name!r}")
-        lead.move_to(live.executor.model)
+        failure = decode_failure(recording)
+        if not ledger.indices(failure.name):
+            raise ReplayMismatch(f"the model has no property {failure.name!r}")
+        failure.move_to(live.executor.model)
         try:
-            obstacle = Confirmer(live, leads).confirm(lead)
+            obstacle = Confirmer(live, unconfirmed).confirm(failure)
         except (HandlerError, Unrepeatable):
             raise ReplayMismatch("the nodes do not start as they did in the search") from None
-        if found := ledger.counterexamples.get(lead.name):
+        if found := ledger.counterexamples.get(failure.name):
             path = found.counterexample
-            trace = build_trace(builder.system, model, path, lead.name, engine=engine)
+            trace = build_trace(builder.system, model, path, failure.name, engine=engine)
             return replace(trace, warnings=(CONFIRMED,))
-        if suspicion := ledger.suspicions.get(lead.name):
+        if suspicion := ledger.suspicions.get(failure.name):
             run = Execution(suspicion.steps, suspicion.initial)
             trace = build_trace(builder.system, model, run, engine=engine)
-            note = f"{lead.name} is only suspected; in the search, {suspicion.why}"
-            return replace(trace, deviations=lead.deviations, warnings=(note,))
-        reason = obstacle or f"its steps do not violate {lead.name}"
+            note = f"{failure.name} is only suspected; in the search, {suspicion.why}"
+            return replace(trace, deviations=failure.deviations, warnings=(note,))
+        reason = obstacle or f"its steps do not violate {failure.name}"
         raise ReplayMismatch(f"the run was never confirmed, and {reason}", recording.header.length)
 
     return builder.with_model(attempt)

@@ -46,7 +46,7 @@ from roamcheck.checker.verdicts.verdict import Progress, Unknown, Verdict, Viola
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.learned import ANY_DELAYS, NOTHING_LEARNED, Learned, RebuildWith
-from roamcheck.programs.live.confirmation.leads import Leads
+from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailures
 from roamcheck.programs.live.ending import CALM_BOUND
 from roamcheck.programs.live.executor import CannotStart
 from roamcheck.programs.live.planned.known_states import KnownStates
@@ -58,7 +58,7 @@ from .housekeeping import housekeeping_notes
 from .levels import DeviationSearch
 from .outcomes import PlanOutcome, outcome_of
 from .progress import level_name, position, share_done
-from .runner import PlanRunner, failing, lead_of
+from .runner import PlanRunner, failing, failure_of
 from .scrutiny import COMPARED, SearchCoverage
 from .workers import PlanWorkers, knowledge
 
@@ -111,7 +111,7 @@ class Driver:
         self.search = DeviationSearch(limit)
         self.learned: Learned | None = None  # the model's configuration when the search (re)started
         self.steps_left = inf  # a caller may lower this to save time for other searches
-        self.leads = Leads()
+        self.unconfirmed = UnconfirmedFailures()
         self.recorder = PathRecorder(on_unconfirmed=on_violation)
         self.announcer = None
         if on_violation is not None and not first:
@@ -200,7 +200,7 @@ class Driver:
         finding.
         """
         began = monotonic()
-        self.leads = Leads()
+        self.unconfirmed = UnconfirmedFailures()
         skipped = {*skipped, *self.decided}
 
         def attempt(model: Model) -> Result:
@@ -248,7 +248,7 @@ class Driver:
         runner = PlanRunner(
             self.builder,
             ledger,
-            self.leads,
+            self.unconfirmed,
             limit=self.limit,
             coverage=self.coverage,
             epilogues=self.epilogues,
@@ -283,11 +283,11 @@ class Driver:
     # ---- one plan --------------------------------------------------------------------------------
 
     def advance(self, runner: PlanRunner) -> None:
-        """Confirm any new failures (*leads*), or else run the next plan. Raises StopSampling."""
-        if self.leads.is_interrupted:  # Ctrl-C was deferred while a failure was confirmed
+        """Confirm any new failures, or else run the next plan. Raises StopSampling."""
+        if self.unconfirmed.is_interrupted:  # Ctrl-C was deferred while a failure was confirmed
             raise KeyboardInterrupt
         if runner.confirmer.unexamined():
-            self.confirm_leads(runner)
+            self.confirm_failures(runner)
         elif (outcome := self.outcome_of_workers(runner)) is not None:
             outcome = runner.add_marks(outcome)
             self.count(outcome, runner.ledger)
@@ -330,8 +330,8 @@ class Driver:
         is_sampled = self.number_of(outcome) in COMPARED
         self.count(outcome, ledger)
         if names := failing(execution):
-            self.leads.by_run.append([lead_of(execution, name, ledger) for name in names])
-            self.confirm_leads(runner)
+            self.unconfirmed.by_run.append([failure_of(execution, name, ledger) for name in names])
+            self.confirm_failures(runner)
         else:
             if not execution.plan.moves:
                 self.housekeeping = (*housekeeping_notes(execution),)
@@ -340,7 +340,7 @@ class Driver:
             runner.scrutiny.examine(execution.run, is_sampled)
             if runner.scrutiny.is_outdated:
                 self.restart()
-                self.leads.by_run.clear()
+                self.unconfirmed.by_run.clear()
                 raise RebuildWith(NOTHING_LEARNED)
 
     def heed(self, ledger: RunLedger) -> None:
@@ -385,13 +385,13 @@ class Driver:
             self.steps += outcome.steps - counted
             self.longest = max(self.longest, outcome.steps)
 
-    def confirm_leads(self, runner: PlanRunner) -> None:
-        for leads in runner.confirmer.unexamined():
-            runner.confirmer.examine(leads)
+    def confirm_failures(self, runner: PlanRunner) -> None:
+        for failures in runner.confirmer.unexamined():
+            runner.confirmer.examine(failures)
             # Ignore these failures when the plan is rerun, so that it gets past them. Failures from
             # an earlier build of the model are not ignored: they may have been dropped unconfirmed.
             layout = runner.ledger.model.layout
-            self.search.ignored |= {lead.name for lead in leads if lead.layout is layout}
+            self.search.ignored |= {each.name for each in failures if each.layout is layout}
 
     # ---- results ---------------------------------------------------------------------------------
 

@@ -14,7 +14,11 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.explorer.sampler import RunLedger
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
-from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
+from roamcheck.programs.live.confirmation.unconfirmed import (
+    Effort,
+    UnconfirmedFailure,
+    UnconfirmedFailures,
+)
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.live.planned.known_states import KnownStates
@@ -35,7 +39,7 @@ class PlanRunner:
         self,
         builder: NetworkBuilder,
         ledger: RunLedger,
-        leads: Leads,
+        unconfirmed: UnconfirmedFailures,
         *,
         limit: int,
         coverage: SearchCoverage | None,
@@ -53,7 +57,7 @@ class PlanRunner:
             self.live = LiveModel(builder, ledger)
         else:
             self.live = scrutinized_model(builder, ledger, coverage)
-        self.confirmer = Confirmer(self.live, leads)
+        self.confirmer = Confirmer(self.live, unconfirmed)
         self.scrutiny = None if coverage is None else Scrutiny(self.confirmer, coverage)
 
     def execute(
@@ -152,15 +156,15 @@ def failing(execution: Execution) -> list[str]:
     return [*execution.run.failures, *execution.goals.suspected]
 
 
-def lead_of(execution: Execution, name: str, ledger: RunLedger) -> Lead:
-    """Return a `Lead`, a failure that awaits confirmation, for the property `name`.
+def failure_of(execution: Execution, name: str, ledger: RunLedger) -> UnconfirmedFailure:
+    """Return the unconfirmed failure of the property `name`.
 
-    The lead is not to be shrunk: leaving out a step would itself be a deviation.
+    The failure is not to be shrunk: leaving out a step would itself be a deviation.
     """
     run = execution.run
     calm = execution.goals.suspected.get(name)
     turns = run.turns if calm is None else run.turns[: execution.goals.unmet[name].start]
-    return Lead(
+    return UnconfirmedFailure(
         name,
         origin=run.origin,
         turns=turns,

@@ -1,8 +1,8 @@
-"""Hold the failures that a search has found but not yet confirmed, which are called *leads*.
+"""Hold the failures that a search has found but not yet confirmed.
 
-A lead comes from a fast run on real program objects, and must be repeated on the model that `check`
-searches. Almost any step may rebuild that model, which renumbers its steps and replaces the
-executor. So a lead holds everything needed to repeat its run, and does not depend on the executor.
+Such a failure comes from a fast run on real program objects, and must be repeated on the model that
+`check` searches. Almost any step may rebuild that model, which renumbers its steps and replaces the
+executor. So its record has all that is needed to repeat the run, and does not refer to an executor.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Effort(NamedTuple):
 
 
 @dataclass(eq=False)
-class Lead:
+class UnconfirmedFailure:
     """One failure of the property `name`, with the steps and choices (`turns`) that repeat it."""
 
     name: str
@@ -68,12 +68,12 @@ class Lead:
 
 
 @dataclass
-class Leads:
-    """The leads of one search, and what else must survive when the model is rebuilt."""
+class UnconfirmedFailures:
+    """The unconfirmed failures of one search, and what else must survive a rebuild of the model."""
 
-    by_run: list[list[Lead]] = field(default_factory=list)
+    by_run: list[list[UnconfirmedFailure]] = field(default_factory=list)
     interrupted_at: float | None = None
-    # Whether confirmation must compute all outcomes of each step, not only the lead's outcome.
+    # Whether confirmation must compute all outcomes of each step, not only the failure's outcome.
     needs_all_outcomes: bool = False
 
     @property
@@ -85,7 +85,7 @@ class Leads:
         self.interrupted_at = self.interrupted_at or monotonic()
 
     def poll_interrupt(self) -> None:
-        """Note a pending Ctrl-C without raising it, so that a short lead is still confirmed."""
+        """Note a pending Ctrl-C without raising it, so that a short failure is still confirmed."""
         try:
             check_interrupt()
         except KeyboardInterrupt:

@@ -1,8 +1,8 @@
 """Find the failures in a random run of `search`, and shrink them.
 
-A *lead* is a failure that has yet to be confirmed. To test liveness, a run ends with a *calm
-phase*, without faults or delays. Each liveness property should *settle* there: become true and stay
-true. If it does not, that is a lead too.
+These failures have yet to be confirmed. To test liveness, a run ends with a *calm phase*, without
+faults or delays. Each liveness property should *settle* there: become true and stay true. If it
+does not, that is a failure too.
 
 A run is stored as a list of *turns*, each a step and its choices. Shrinking replays the turns
 directly on program instances, which is fast. The slow model of `check` confirms only the shrunk
@@ -33,7 +33,11 @@ from roamcheck.programs.live.calm import (
     longest_calm,
     refuse_results,
 )
-from roamcheck.programs.live.confirmation.leads import Effort, Lead, Leads
+from roamcheck.programs.live.confirmation.unconfirmed import (
+    Effort,
+    UnconfirmedFailure,
+    UnconfirmedFailures,
+)
 from roamcheck.programs.live.ending import LAST_QUARTER, SETTLING
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.replays import Attempt, LiveRun, LiveShrinker, Turn
@@ -42,20 +46,20 @@ from roamcheck.programs.live.replays import Attempt, LiveRun, LiveShrinker, Turn
 MIN_SHRINKING_SHARE = 0.1
 
 
-class RandomLeads:
+class RandomFailures:
     """Finds and shrinks the failures of random runs, on one build of the model."""
 
-    def __init__(self, live: LiveModel, leads: Leads) -> None:
+    def __init__(self, live: LiveModel, unconfirmed: UnconfirmedFailures) -> None:
         self.live = live
         self.ledger = live.ledger
         self.executor = live.executor
         self.properties = live.properties
-        self.leads = leads
+        self.unconfirmed = unconfirmed
         self.lengthened = 0  # steps of calm phases, beyond their least length
         self.deadline = inf  # when the current calm phase or shrinking must end, in elapsed seconds
 
-    def leads_of(self, run: LiveRun) -> list[Lead]:
-        """Finish a random run, and return a lead for each property that fails or does not settle.
+    def failures_of(self, run: LiveRun) -> list[UnconfirmedFailure]:
+        """Finish a random run, and return a failure for each violated or unsettled property.
 
         A run that has not failed first gets a calm phase, if a liveness property is undecided.
         """
@@ -72,9 +76,9 @@ class RandomLeads:
             run = phase.run
             # The caller has counted only the random part.
             self.ledger.steps += phase.length
-        # A property that has a trace already needs no lead.
+        # Skip a property that has a trace already.
         names = [name for name in (*run.failures, *unsettled) if self.ledger.indices(name)]
-        return [self.lead_of(run, name, length, phase if unsettled else None) for name in names]
+        return [self.failure_of(run, name, length, phase if unsettled else None) for name in names]
 
     def heed(self, activity: str) -> None:
         """Show `activity` in the progress line, and check for Ctrl-C and the `deadline`.
@@ -120,14 +124,16 @@ class RandomLeads:
         self.lengthened += phase.length - MIN_STEPS
         return unsettled
 
-    def lead_of(self, run: LiveRun, name: str, length: int, phase: CalmPhase | None) -> Lead:
-        """Return the lead for a random run that fails the property `name`.
+    def failure_of(
+        self, run: LiveRun, name: str, length: int, phase: CalmPhase | None
+    ) -> UnconfirmedFailure:
+        """Return the record of a random run that fails the property `name`.
 
         `length` is that of its random part. For a suspicion, `phase` is the calm phase that has not
         settled.
         """
         ledger = self.ledger
-        return Lead(
+        return UnconfirmedFailure(
             name,
             origin=run.origin,
             turns=run.turns if phase is None else run.turns[: phase.start],
@@ -142,53 +148,53 @@ class RandomLeads:
 
     # ---- shrinking -------------------------------------------------------------------------------
 
-    def shrink(self, lead: Lead) -> None:
-        """Shorten a lead's run as far as time allows. A call after a rebuild resumes that work.
+    def shrink(self, failure: UnconfirmedFailure) -> None:
+        """Shorten a failure's run as far as time allows. A call after a rebuild resumes that work.
 
         A failure that does not repeat stays as it is, for `confirm` to explain.
         """
         ledger = self.ledger
-        # Leave time to confirm the lead, and for further runs.
+        # Leave time to confirm the failure, and for further runs.
         if ledger.seconds is not None:
             share = max(ledger.seconds_left / 2, MIN_SHRINKING_SHARE * ledger.seconds)
             self.deadline = ledger.elapsed + share
         try:
             with shrinking():
-                if lead.calm is not None:
-                    self.shrink_suspicion(lead)
-                elif self.live.guarded(self.failing, lead, lead.turns)[1] is not None:
-                    attempt = partial(self.live.guarded, self.failing, lead)
-                    shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+                if failure.calm is not None:
+                    self.shrink_suspicion(failure)
+                elif self.live.guarded(self.failing, failure, failure.turns)[1] is not None:
+                    attempt = partial(self.live.guarded, self.failing, failure)
+                    shrinker = LiveShrinker(failure.turns, attempt, self.nodes_of)
                     try:
                         shrinker.shrink()
                     finally:
                         # Keep the progress, even if time runs out or the user interrupts.
-                        lead.turns = shrinker.best
-            self.leads.poll_interrupt()
-        except OutOfTime:  # the lead is still confirmed, as short as it is by now
+                        failure.turns = shrinker.best
+            self.unconfirmed.poll_interrupt()
+        except OutOfTime:  # the failure is still confirmed, as short as it is by now
             pass
         except KeyboardInterrupt:
-            self.leads.note_interrupt()
-        lead.needs_shrinking = False
+            self.unconfirmed.note_interrupt()
+        failure.needs_shrinking = False
 
-    def failing(self, lead: Lead, turns: Sequence[Turn]) -> Attempt:
-        """Replay `turns`, a candidate in shrinking, to see whether the lead's property still fails.
+    def failing(self, failure: UnconfirmedFailure, turns: Sequence[Turn]) -> Attempt:
+        """Replay `turns`, a candidate in shrinking, to see whether the same property still fails.
 
         Return (steps spent, turns taken) if it fails, and (steps spent, None) if it passes or the
         replay raises. Calm steps may be added, up to one step beyond the length of `turns`.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
-        prop = self.properties.get(lead.name)
+        prop = self.properties.get(failure.name)
         with suppress(Unrepeatable, HandlerError):
-            run = LiveRun.replay(self.live.observer, lead.origin, turns, lead.name)
+            run = LiveRun.replay(self.live.observer, failure.origin, turns, failure.name)
             # The failure may show only once the remaining messages are delivered.
             if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
                 CalmPhase(run).extend(len(turns) - len(run.turns) + 1)
-            return len(run.turns), run.turns if lead.name in run.failures else None
+            return len(run.turns), run.turns if failure.name in run.failures else None
         return len(turns), None
 
-    def shrink_suspicion(self, lead: Lead) -> None:
-        """Shrink a lead whose property has not settled.
+    def shrink_suspicion(self, failure: UnconfirmedFailure) -> None:
+        """Shrink a failure whose property has not settled.
 
         A full calm phase for every candidate would cost too much, but a short phase also accepts
         runs that would settle later. So the result is kept only if a full phase leaves it unsettled
@@ -196,38 +202,42 @@ class RandomLeads:
         """
         length = MIN_STEPS
         while length <= SETTLING.least_steps:
-            attempt = partial(self.live.guarded, self.unsettling, lead, length)
-            shrinker = LiveShrinker(lead.turns, attempt, self.nodes_of)
+            attempt = partial(self.live.guarded, self.unsettling, failure, length)
+            shrinker = LiveShrinker(failure.turns, attempt, self.nodes_of)
             shrinker.shrink()
-            if shrinker.best is lead.turns:
+            if shrinker.best is failure.turns:
                 return
-            phase, unsettled = self.live.guarded(self.long_phase, lead, shrinker.best)
+            phase, unsettled = self.live.guarded(self.long_phase, failure, shrinker.best)
             if unsettled and self.ledger.elapsed < self.deadline:  # else it was cut short
-                lead.turns = shrinker.best
-                lead.calm = Calm.of(phase)
+                failure.turns = shrinker.best
+                failure.calm = Calm.of(phase)
                 return
             length = max(2 * length, phase.length // 2)
 
-    def long_phase(self, lead: Lead, turns: Sequence[Turn]) -> tuple[CalmPhase, list[str]]:
+    def long_phase(
+        self, failure: UnconfirmedFailure, turns: Sequence[Turn]
+    ) -> tuple[CalmPhase, list[str]]:
         """Replay `turns`, and add a full calm phase. Return the phase and a list of property names.
 
-        The list has the lead's property if it stays unsettled. So a shrunk run is tested as
+        The list has the failure's property if it stays unsettled. So a shrunk run is tested as
         strictly as the original was.
         """
-        run = LiveRun.replay(self.live.observer, lead.origin, turns, lead.name)
-        phase = CalmPhase(run, [self.properties[lead.name]], self.on_calm_step)
+        run = LiveRun.replay(self.live.observer, failure.origin, turns, failure.name)
+        phase = CalmPhase(run, [self.properties[failure.name]], self.on_calm_step)
         return phase, lengthen(phase)
 
-    def unsettling(self, lead: Lead, length: int, turns: Sequence[Turn]) -> Attempt:
-        """Replay `turns` and `length` calm steps, to see whether the lead's property settles.
+    def unsettling(
+        self, failure: UnconfirmedFailure, length: int, turns: Sequence[Turn]
+    ) -> Attempt:
+        """Replay `turns` and `length` calm steps, to see whether the failure's property settles.
 
         Return (steps spent, turns before the calm phase) if it stays unsettled. Return (steps
         spent, None) if it settles or the replay raises.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):
-            run = LiveRun.replay(self.live.observer, lead.origin, turns, lead.name)
-            phase = CalmPhase(run, [self.properties[lead.name]])
+            run = LiveRun.replay(self.live.observer, failure.origin, turns, failure.name)
+            phase = CalmPhase(run, [self.properties[failure.name]])
             phase.extend(length)
             if phase.unsettled(LAST_QUARTER):
                 return len(run.turns), run.turns[: phase.start]

@@ -1,4 +1,4 @@
-"""Write and read the file of a failing run that is not confirmed yet, which is called a *lead*.
+"""Write and read the file of a failing run that is not confirmed yet.
 
 A trace identifies each outcome by the digest of a state, which only the slow model of `check` (the
 *guarded* model) can compute. This file can be written as soon as a run fails. It has a trace's
@@ -30,42 +30,42 @@ from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
 from roamcheck.programs.live.tapes import TapedStart
 
-from .leads import Effort, Lead
+from .unconfirmed import Effort, UnconfirmedFailure
 
 DAMAGED = "the unconfirmed run is damaged; restore its file, or search again"
 
 
-def encode_lead(lead: Lead, system: System, model: Model) -> str:
-    """Return the text of a lead's file. `model` is the guarded model of `system`."""
+def encode_failure(failure: UnconfirmedFailure, system: System, model: Model) -> str:
+    """Return the text of a failure's file. `model` is the guarded model of `system`."""
     assert isinstance(system, NetworkSystem)
     header = {
         "format": NETWORK_TRACE_3,
         **stored_inputs(system, model),
         "lanes": lane_count(model),
-        "property": lead.name,
+        "property": failure.name,
         "breach": {"conjunct": "it was seen on live objects only", "values": {}},
-        "length": len(lead.turns),
+        "length": len(failure.turns),
         "engine": "an unfinished search",
         "version": __version__,
         "initial": 0,
         "digest": "",
         "unconfirmed": {
-            "start": encode_origin(lead.origin),
-            "choices": [turn.tape for turn in lead.turns],
-            "calm": lead.calm,
+            "start": encode_origin(failure.origin),
+            "choices": [turn.tape for turn in failure.turns],
+            "calm": failure.calm,
         },
     }
-    if lead.deviations is not None:
-        header["deviations"] = [*map(deviation_record, lead.deviations)]
-    steps = [lead.steps[turn.step] for turn in lead.turns]
+    if failure.deviations is not None:
+        header["deviations"] = [*map(deviation_record, failure.deviations)]
+    steps = [failure.steps[turn.step] for turn in failure.turns]
     lines = [{"do": step.action, **dict(step.arguments), "digest": ""} for step in steps]
     return "".join(encode_line(line) + "\n" for line in [header, *lines])
 
 
-def decode_lead(recording: NetworkRecording) -> Lead:
-    """Return the lead stored in a file. Raises FileError.
+def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:
+    """Return the failure stored in a file. Raises FileError.
 
-    Its steps are placeholders until `Lead.move_to` binds them to a model.
+    Its steps are placeholders until `UnconfirmedFailure.move_to` binds them to a model.
     """
     stored = recording.inputs["unconfirmed"]
     steps = [Step(s.kind, s.arguments, StepKind.PROTOCOL, lambda _: None) for s in recording.steps]
@@ -78,7 +78,7 @@ def decode_lead(recording: NetworkRecording) -> Lead:
         raise FileError(DAMAGED) from None
     if len(tapes) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
         raise FileError(DAMAGED)
-    return Lead(
+    return UnconfirmedFailure(
         recording.inputs["property"],
         origin=origin,
         turns=[Turn(index, tape) for index, tape in enumerate(tapes)],

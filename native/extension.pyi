@@ -142,7 +142,7 @@ class TableArrays:
         start: _I32,
         read_range: _I32,
         read_slots: _U32,
-        reactions: _I32,
+        patches: _I32,
         delta: _U64,
         change: _U32,
         append: _U32,
@@ -203,7 +203,7 @@ def expand_rows(
     base: int,
     fingerprints_out: _U64,
     step_out: _U16,
-    reaction_out: _I32,
+    patch_out: _I32,
     start: _U32,
     size: _U16,
     enabled_flags: _Bytes,
@@ -239,7 +239,7 @@ def check_states(
     busy: _U16,
     may_violate: _Bytes,
     new: _U32,
-    reaction_in: _I32,
+    patch_in: _I32,
     todo: _U32,
     safety: SafetyPass,
 ) -> None: ...
@@ -256,7 +256,7 @@ def materialise(
     hi: int,
     fingerprints_in: _U64,
     step_in: _U16,
-    reaction_in: _I32,
+    patch_in: _I32,
     first: int,
     rows_out: _Rows,
     fingerprints_out: _U64,
@@ -269,7 +269,7 @@ def materialise(
 
 # kernels/visited.pxi
 
-UNKNOWN_REACTION: int
+UNKNOWN_PATCH: int
 SHARDS: int
 SHARD_SHIFT: int
 UNKNOWN_STATE: int
@@ -356,7 +356,7 @@ def write_edges(
     is_recorded: _Bytes,
     target: _U32,
     step: _U16,
-    reaction: _I32,
+    patch: _I32,
     start: _U32,
     size: _U16,
     lo: int,
@@ -365,7 +365,7 @@ def write_edges(
     final_ids: _U32,
     degree: _U16,
     target_out: _U32,
-    reaction_out: _U16,
+    patch_out: _U16,
 ) -> int: ...
 
 # kernels/graph.pxi
@@ -401,7 +401,7 @@ def write_selected_edges(
     first: int,
     degree: _U16,
     edges: _U32,
-    reaction: _U16,
+    patch: _U16,
     wanted: _Bytes,
     source: _U32,
     target: _U32,
@@ -466,7 +466,7 @@ def fingerprint_successors(
     rows: _Rows,
     start: _U32,
     size: _U16,
-    reaction: _I32,
+    patch: _I32,
     fingerprints: _U64,
     successor: _U32,
     sums: _U64,
@@ -494,7 +494,7 @@ def repack_rows(
 ) -> None: ...
 def mark_used_values(rows: _Rows, mark: _Bytes) -> None: ...
 def count_busy(rows: _Rows, busy: _Bytes, out: _U16) -> None: ...
-def firing_hash(change: int | np.uint64, reaction: int) -> int: ...
+def firing_hash(change: int | np.uint64, patch: int) -> int: ...
 def drop_sent_candidates(
     row: int,
     rows: int,
@@ -502,7 +502,7 @@ def drop_sent_candidates(
     size: _U16,
     fingerprints: _U64,
     step: _U16,
-    reaction: _I32,
+    patch: _I32,
     is_protocol: _Bytes,
     sources: _U64,
     labels: _U64,

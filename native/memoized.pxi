@@ -206,7 +206,7 @@ cdef class TransitionLoop:
     @cython.boundscheck(True)
     cdef int fire_case(self, tuple case, tuple row, bint quiescent) except -1:
         cdef tuple source = row  # with the step's cost deducted
-        cdef tuple reaction, after
+        cdef tuple patch, after
         cdef Py_ssize_t slot, k, first
         action, is_conditional, footprint, project, table, takes, tail = case
         if is_conditional:
@@ -239,22 +239,22 @@ cdef class TransitionLoop:
                     return 0
                 table, takes, tail = case[4:]
         key = (<KeyFunction>project).key(row) if type(project) is KeyFunction else project(row)
-        reactions = (<dict?>table).get(key)
-        if reactions is not None and not <tuple?>reactions:
+        patches = (<dict?>table).get(key)
+        if patches is not None and not <tuple?>patches:
             return 0
         self.evaluating = first = action.first
-        if reactions is None:
+        if patches is None:
             self.has_evaluated = True
-            reactions = self.tables.evaluate_action(action, footprint, row, table, key)
-        for reaction in <tuple?>reactions:
-            k = reaction[0]
+            patches = self.tables.evaluate_action(action, footprint, row, table, key)
+        for patch in <tuple?>patches:
+            k = patch[0]
             self.evaluating = first + k
             after = memo_copy_row(source)
             if takes is not None:
                 memo_set_slot(after, takes, tail)
-            for slot, value in <tuple?>reaction[1]:
+            for slot, value in <tuple?>patch[1]:
                 memo_set_slot(after, slot, value)
-            for slot, appended in <tuple?>reaction[2]:
+            for slot, appended in <tuple?>patch[2]:
                 memo_set_slot(after, slot, memo_lookup(appended, after[slot]))
             self.evaluating = -1
             self.visit(first + k, after)
@@ -389,8 +389,8 @@ cdef class SearchLoop(TransitionLoop):
     cdef object discover(self, tuple row, Py_ssize_t step):
         search = self.tables
         i = len(self.states)
-        milestone = search.milestone
-        is_at_limit = i == self.max_states or (milestone is not None and i >= milestone)
+        threshold = search.threshold
+        is_at_limit = i == self.max_states or (threshold is not None and i >= threshold)
         if is_at_limit:
             return search.discover(row, self.source, step)
         if memo_any_fails(self.constraint_checks[step], row):

@@ -236,7 +236,7 @@ class Expander:
                 candidates.size,
                 candidates.fingerprints,
                 candidates.step,
-                candidates.reaction,
+                candidates.patch,
                 self.is_protocol_step,
                 batch.fingerprints,
                 labels,
@@ -270,8 +270,8 @@ class Expander:
         # By value ID: the 64-bit hash of the value, which is the same in every process.
         key = self.tables.key.array[:, 0]
         deltas = candidates.fingerprints[indices, 0] ^ batch.fingerprints[origin, 0]
-        reactions = candidates.reaction[indices].tolist()
-        firings = np.array([*map(kernels.firing_hash, deltas.tolist(), reactions)], np.uint64)
+        patches = candidates.patch[indices].tolist()
+        firings = np.array([*map(kernels.firing_hash, deltas.tolist(), patches)], np.uint64)
         new = np.array([firing not in self._change_by_firing for firing in firings.tolist()], bool)
         after = self._candidate_rows(batch, indices[new], origin[new])
         for firing, parent, successor in zip(
@@ -316,7 +316,7 @@ class Expander:
             n,
             candidates.fingerprints,
             candidates.step,
-            candidates.reaction,
+            candidates.patch,
             0,
             out,
             fingerprints,

@@ -4,7 +4,7 @@ A search starts in the Python (*memoized*) engine, which has little overhead. It
 compiled engine if the model looks large. That engine *hands back* if the levels of its
 breadth-first search are too narrow to repay its fixed cost per level.
 
-The rules read no clock. They read only counts, at fixed numbers of states (*milestones*). So a
+The rules read no clock. They read only counts, at fixed numbers of states (*thresholds*). So a
 check gives the same output on every machine. The constants are near the points at which both
 engines need the same time for the models of `benchmarks/speed_cases.py`.
 """
@@ -74,7 +74,7 @@ def queue_length(search: MemoizedSearch) -> int:
 def hand_over() -> int | None:
     """Return None, which tells the search to hand over to the compiled engine.
 
-    If that engine is not built, return `sys.maxsize`: a milestone that is never reached.
+    If that engine is not built, return `sys.maxsize`: a threshold that is never reached.
     """
     if native.is_built():
         return None
@@ -164,5 +164,5 @@ def hand_over_by(search: MemoizedSearch, limit: int) -> None:
         return hand_over() if states >= limit or is_wide else limit
 
     if search.max_states is None or search.max_states > limit:
-        search.milestone = int(EARLY_DECISION_RATIO * limit)
-        search.on_milestone = decide
+        search.threshold = int(EARLY_DECISION_RATIO * limit)
+        search.on_threshold = decide

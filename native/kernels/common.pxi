@@ -2,7 +2,7 @@
 #
 # Kernels run without the GIL and do not allocate, so callers pass in all output and scratch arrays.
 # An array must be contiguous and have exactly the declared element type, or the call raises. The
-# package `checker/engines/compiled` defines the terms row, candidate, reaction and check.
+# package `checker/engines/compiled` defines the terms row, candidate, patch and check.
 
 # A value id has 16 bits while all ids fit, and 32 bits after that. A kernel that takes rows is
 # compiled once for each. All other arrays have one type, which keeps the build short.

@@ -42,7 +42,7 @@ def expand_rows(
     i64 base,
     u64[:, ::1] fingerprints_out,
     u16[::1] step_out,
-    i32[::1] reaction_out,
+    i32[::1] patch_out,
     u32[::1] start,
     u16[::1] size,
     u8[::1] enabled_flags,
@@ -70,7 +70,7 @@ def expand_rows(
     cdef i64 unfinished = 0
     cdef i64 failed = -1
     cdef i64 key = 0
-    cdef i64 index, r, first, step, end, reaction, variant, kept, k, w
+    cdef i64 index, r, first, step, end, patch, variant, kept, k, w
     cdef const ValueId *row
     cdef u64[2] successor
     cdef u8 flags
@@ -97,28 +97,28 @@ def expand_rows(
                 end = steps
 
             while step < end:
-                reaction = find_reaction(tables, scratch, row, busy[r], step, &key)
-                if reaction >= 0:
+                patch = find_patch(tables, scratch, row, busy[r], step, &key)
+                if patch >= 0:
                     successor[0] = fingerprints[r, 0]
                     successor[1] = fingerprints[r, width - 1]
-                    reaction = update_fingerprint(tables, row, reaction, is_wide, successor, &key)
-                if reaction >= 0:
+                    patch = update_fingerprint(tables, row, patch, is_wide, successor, &key)
+                if patch >= 0:
                     fingerprints_out[n, 0] = successor[0]
                     if is_wide:
                         fingerprints_out[n, 1] = successor[1]
                     step_out[n] = step
-                    reaction_out[n] = reaction
+                    patch_out[n] = patch
                     n += 1
                     if successor[0] != fingerprints[r, 0]:
                         flags |= tables.flags[step]
                     elif not tables.flags[step] & NEEDS_EFFECT:
                         flags |= tables.flags[step] & IS_FAIR  # a self-loop keeps a state quiescent
-                elif reaction == MISS:
+                elif patch == MISS:
                     is_complete = False
                     log.record(r, step, key)
-                elif reaction == PERMANENTLY_DISABLED:
+                elif patch == PERMANENTLY_DISABLED:
                     scratch.reasons[step] = NO_ENABLERS
-                elif reaction == FAILED and (failed < 0 or r * steps + step < failed):
+                elif patch == FAILED and (failed < 0 or r * steps + step < failed):
                     failed = r * steps + step
                 step = next_unblocked_step(scratch, step + 1)
             enabled_flags[r] = flags
@@ -144,7 +144,7 @@ def expand_rows(
                         busy[r],
                         variant,
                         &step_out[first],
-                        &reaction_out[first],
+                        &patch_out[first],
                         n - first,
                     )
                     full[r] = kept == n - first
@@ -156,7 +156,7 @@ def expand_rows(
                                 for w in range(width):
                                     fingerprints_out[n, w] = fingerprints_out[k, w]
                                 step_out[n] = step_out[k]
-                                reaction_out[n] = reaction_out[k]
+                                patch_out[n] = patch_out[k]
                                 n += 1
 
             if is_complete:

@@ -94,12 +94,12 @@ def count_busy(const ValueId[:, ::1] rows, const u8[::1] busy, u16[::1] out):
             out[i] = n
 
 
-cpdef inline u64 firing_hash(u64 change, i64 reaction) noexcept nogil:
+cpdef inline u64 firing_hash(u64 change, i64 patch) noexcept nogil:
     """Return a non-zero hash of a transition's effect on all slots.
 
     The fingerprint change alone is not enough, because a step and its inverse share it.
     """
-    return (change ^ (<u64>(reaction + 1) * 0xD6E8FEB86659FD93ULL)) | 1
+    return (change ^ (<u64>(patch + 1) * 0xD6E8FEB86659FD93ULL)) | 1
 
 
 def drop_sent_candidates(
@@ -109,7 +109,7 @@ def drop_sent_candidates(
     const u16[::1] size,
     const u64[:, ::1] fingerprints,
     const u16[::1] step,
-    const i32[::1] reaction,
+    const i32[::1] patch,
     const u8[::1] is_protocol,
     const u64[:, ::1] sources,
     const u64[::1] labels,
@@ -144,7 +144,7 @@ def drop_sent_candidates(
             for j in range(start[row], start[row] + size[row]):
                 x = fingerprints[j, 0]
                 if is_protocol[step[j]]:
-                    effect = firing_hash(x ^ sources[row, 0], reaction[j])
+                    effect = firing_hash(x ^ sources[row, 0], patch[j])
                     position = spread_bits(effect) >> known_shift
                     while known[position] != 0 and known[position] != effect:
                         position = (position + 1) & mask

@@ -184,18 +184,18 @@ def write_selected_edges(
     i64 first,
     const u16[::1] degree,
     const u32[::1] edges,
-    const u16[::1] reaction,
+    const u16[::1] patch,
     const u8[::1] wanted,
     u32[::1] source,
     u32[::1] target,
 ):
-    """Write a block's edges whose reaction is `wanted`, and return their number."""
+    """Write a block's edges whose patch is `wanted`, and return their number."""
     cdef i64 count = 0
     cdef i64 e, i, end, k
     with nogil:
         for e in range(edges.shape[0]):
             source[count] = e  # branch-free: overwritten unless the edge is wanted
-            count += wanted[reaction[e]]
+            count += wanted[patch[e]]
         i = 0
         end = 0
         for k in range(count):

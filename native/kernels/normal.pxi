@@ -76,10 +76,10 @@ cdef inline i64 list_slot(
 
 
 cdef inline i64 list_written(
-    TableArrays tables, NormalArrays form, const u32 *parent, i64 reaction, i64 known
+    TableArrays tables, NormalArrays form, const u32 *parent, i64 patch, i64 known
 ) noexcept nogil:
-    """Add the slots that a reaction writes to the parent's marked ones, and count them all."""
-    cdef const i32 *columns = &tables.reactions[reaction, 0]
+    """Add the slots that a patch writes to the parent's marked ones, and count them all."""
+    cdef const i32 *columns = &tables.patches[patch, 0]
     cdef i64 count = known
     cdef i64 k
     if columns[<int>TAKES] >= 0:
@@ -211,7 +211,7 @@ def fingerprint_successors(
     const u32[:, ::1] rows,
     const u32[::1] start,
     const u16[::1] size,
-    const i32[::1] reaction,
+    const i32[::1] patch,
     u64[:, ::1] fingerprints,
     u32[::1] successor,
     u64[:, ::1] sums,
@@ -244,8 +244,8 @@ def fingerprint_successors(
             known = list_marked(form, parent, slots)
             is_finished = True
             for j in range(start[r], start[r] + size[r]):
-                apply_reaction(tables, row, reaction[j], &unused)
-                count = list_written(tables, form, parent, reaction[j], known)
+                apply_patch(tables, row, patch[j], &unused)
+                count = list_written(tables, form, parent, patch[j], known)
                 is_finished &= normalise(form, row, count)
                 memcpy(after, before, renamings * sizeof(u64))
                 for k in range(count):  # to undo a change toggles the same keys as to make it

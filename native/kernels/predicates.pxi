@@ -113,12 +113,12 @@ cdef inline void check_state(
     SafetyPass safety,
     const ValueId *row,
     i64 state,
-    i64 reaction,
+    i64 patch,
     bint may_violate,
     bint is_quiescent,
 ) noexcept nogil:
-    """Run the checks that `reaction` triggers, and then those for a quiescent state."""
-    cdef const i32 *bounds = &tables.reactions[reaction, <int>CHECKS]
+    """Run the checks that `patch` triggers, and then those for a quiescent state."""
+    cdef const i32 *bounds = &tables.patches[patch, <int>CHECKS]
     cdef const i32 *triggered
     cdef i64 k, check
     # The single-slot checks come last, and matter only if a new value may violate one.
@@ -145,7 +145,7 @@ def check_states(
     const u16[::1] busy,
     const u8[::1] may_violate,
     const u32[::1] new,
-    const i32[::1] reaction_in,
+    const i32[::1] patch_in,
     const u32[::1] todo,
     SafetyPass safety not None,
 ):
@@ -155,5 +155,5 @@ def check_states(
         for index in range(todo.shape[0]):
             i = todo[index]
             check_state(
-                tables, safety, &rows[i, 0], i, reaction_in[new[i]], may_violate[i], busy[i] == 0
+                tables, safety, &rows[i, 0], i, patch_in[new[i]], may_violate[i], busy[i] == 0
             )

@@ -16,11 +16,11 @@ cdef inline void write_slot(
     row[slot] = value
 
 
-cdef inline void apply_reaction(
-    TableArrays tables, ValueId *row, i64 reaction, RowSummary *summary
+cdef inline void apply_patch(
+    TableArrays tables, ValueId *row, i64 patch, RowSummary *summary
 ) noexcept nogil:
     """Change `row` to its successor. No lookup can miss, because expansion made the same ones."""
-    cdef const i32 *columns = &tables.reactions[reaction, 0]
+    cdef const i32 *columns = &tables.patches[patch, 0]
     cdef i64 slot = columns[<int>TAKES]
     cdef i64 k, appended
     if slot >= 0:
@@ -43,7 +43,7 @@ def materialise(
     i64 hi,
     const u64[:, ::1] fingerprints_in,
     const u16[::1] step_in,
-    const i32[::1] reaction_in,
+    const i32[::1] patch_in,
     i64 first,
     ValueId[:, ::1] rows_out,
     u64[:, ::1] fingerprints_out,
@@ -53,7 +53,7 @@ def materialise(
     u8[::1] may_violate_out,
     SafetyPass safety=None,
 ):
-    """Build the new states [lo, hi) by applying each candidate's reaction to its parent's row.
+    """Build the new states [lo, hi) by applying each candidate's patch to its parent's row.
 
     `first` is the state id of rows[0]. With `safety`, each state is checked at once, while its row
     is in the CPU cache. Returns the number of quiescent states written.
@@ -72,7 +72,7 @@ def materialise(
             memcpy(row, &rows[r, 0], row_bytes)
             summary.busy = busy[r]
             summary.may_violate = 0
-            apply_reaction(tables, row, reaction_in[j], &summary)
+            apply_patch(tables, row, patch_in[j], &summary)
             for w in range(fingerprints_in.shape[1]):
                 fingerprints_out[i, w] = fingerprints_in[j, w]
             busy_out[i] = summary.busy
@@ -82,6 +82,6 @@ def materialise(
             quiescent_count += summary.busy == 0
             if i < limit:
                 check_state(
-                    tables, safety, row, i, reaction_in[j], summary.may_violate, summary.busy == 0
+                    tables, safety, row, i, patch_in[j], summary.may_violate, summary.busy == 0
                 )
     return quiescent_count

@@ -1,4 +1,4 @@
-# Find a step's reaction in a row, and the fingerprint of its successor, by table lookup.
+# Find a step's patch in a row, and the fingerprint of its successor, by table lookup.
 
 cpdef enum:
     # Why a step is disabled. The reason selects its necessary enabling set.
@@ -51,10 +51,10 @@ cdef inline bint awaits_quiescence(
     return busy > (0 if condition == 1 else tables.busy[row[condition - 2]])
 
 
-cdef inline i64 find_reaction(
+cdef inline i64 find_patch(
     TableArrays tables, StepScratch scratch, const ValueId *row, i64 busy, i64 step, i64 *key
 ) noexcept nogil:
-    """Return the id of a step's reaction in `row`, or a special lookup result.
+    """Return the id of a step's patch in `row`, or a special lookup result.
 
     After MISS, key[0] is the missing key. After DISABLED, `scratch.reasons` says why.
     """
@@ -112,17 +112,17 @@ cdef inline i64 find_reaction(
 
 
 cdef inline i64 update_fingerprint(
-    TableArrays tables, const ValueId *row, i64 reaction, bint is_wide, u64 *words, i64 *key
+    TableArrays tables, const ValueId *row, i64 patch, bint is_wide, u64 *words, i64 *key
 ) noexcept nogil:
-    """Turn the fingerprint `words` of `row` into that of its successor by `reaction`.
+    """Turn the fingerprint `words` of `row` into that of its successor by `patch`.
 
     A fingerprint is the XOR of the keys of all values, so only the changed slots matter. Returns
-    `reaction`, or the special result of an append. After MISS, key[0] is the missing key.
+    `patch`, or the special result of an append. After MISS, key[0] is the missing key.
     """
-    cdef const i32 *columns = &tables.reactions[reaction, 0]
+    cdef const i32 *columns = &tables.patches[patch, 0]
     cdef i64 taken = columns[<int>TAKES]
     cdef i64 k, slot, old, new
-    toggle_key(words, &tables.delta[reaction, 0], is_wide)
+    toggle_key(words, &tables.delta[patch, 0], is_wide)
     if taken >= 0:
         toggle_key(words, &tables.pop_delta[row[taken], 0], is_wide)
     for k in range(columns[<int>APPENDS], columns[APPENDS + 1]):
@@ -136,7 +136,7 @@ cdef inline i64 update_fingerprint(
             return MISS if new == MISS else FAILED
         toggle_key(words, &tables.key[old, 0], is_wide)
         toggle_key(words, &tables.key[new, 0], is_wide)
-    return reaction
+    return patch
 
 
 cdef inline void toggle_key(u64 *words, const u64 *key, bint is_wide) noexcept nogil:

@@ -130,12 +130,12 @@ cdef i64 find_stubborn_set(
     i64 busy,
     i64 variant,
     const u16 *steps,
-    const i32 *reactions,
+    const i32 *patches,
     i64 count,
 ) noexcept nogil:
     """Return the number of enabled steps in the smallest stubborn set found.
 
-    The row has `count` candidates, with these `steps` and `reactions`. If the result is less than
+    The row has `count` candidates, with these `steps` and `patches`. If the result is less than
     `count`, the set is in `scratch.best`. One closure is tried for each enabled protocol step that
     serves a busy slot, seeded with the steps that may drain that slot.
     """
@@ -146,7 +146,7 @@ cdef i64 find_stubborn_set(
     cdef i64 c, k, w, step, slot, member, reason, size
     for c in range(count):
         step = steps[c]
-        slot = tables.reactions[reactions[c], <int>TAKES]
+        slot = tables.patches[patches[c], <int>TAKES]
         if slot < 0:
             slot = stubborn.serves[step]
         if not stubborn.is_protocol[step] or slot < 0 or not tables.busy[row[slot]]:

@@ -7,7 +7,7 @@ cpdef enum:
     FAILED = -3
     PERMANENTLY_DISABLED = -4  # disabled, here and in every later state
 
-    # Columns of `reactions`. A range takes two columns (start, end); CHECKS is two adjacent ranges.
+    # Columns of `patches`. A range takes two columns (start, end); CHECKS is two adjacent ranges.
     TAKES = 0
     CHANGES = 1
     APPENDS = 3
@@ -61,10 +61,10 @@ cdef class TableArrays:
     # [n, 2] a slot, and the id of its empty value if only emptiness matters, else WHOLE_VALUE.
     # With QUIESCENCE, the row stands for whether any slot is busy.
     cdef const u32[:, ::1] read_slots
-    # [reaction, 8] the input channel, then ranges of `change`, `append` and `triggered_checks`
+    # [patch, 8] the input channel, then ranges of `change`, `append` and `triggered_checks`
     # (first the multi-slot checks, then the single-slot ones)
-    cdef const i32[:, ::1] reactions
-    cdef const u64[:, ::1] delta  # [reaction, word] the fingerprint change caused by its writes
+    cdef const i32[:, ::1] patches
+    cdef const u64[:, ::1] delta  # [patch, word] the fingerprint change caused by its writes
     cdef const u32[:, ::1] change  # [n, 2] slot, value
     cdef const u32[:, ::1] append  # [n, 2] slot, trie node that maps its old value to the new one
     # [n, 5] check id, trie node to continue from, range of `check_slots`, and the only remaining
@@ -102,7 +102,7 @@ cdef class TableArrays:
         start,
         read_range,
         read_slots,
-        reactions,
+        patches,
         delta,
         change,
         append,
@@ -135,7 +135,7 @@ cdef class TableArrays:
         self.start = start
         self.read_range = read_range
         self.read_slots = read_slots
-        self.reactions = reactions
+        self.patches = patches
         self.delta = delta
         self.change = change
         self.append = append

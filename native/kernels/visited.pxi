@@ -5,7 +5,7 @@
 # there after growing the shard. Repeating part of a row is harmless.
 
 cpdef enum:
-    UNKNOWN_REACTION = 0xFFFF  # stands for this and all larger reaction ids
+    UNKNOWN_PATCH = 0xFFFF  # stands for this and all larger patch ids
     SHARDS = 16
     SHARD_SHIFT = 64 - 4
 
@@ -365,7 +365,7 @@ def write_edges(
     const u8[::1] is_recorded,
     const u32[::1] target,
     const u16[::1] step,
-    const i32[::1] reaction,
+    const i32[::1] patch,
     const u32[::1] start,
     const u16[::1] size,
     i64 lo,
@@ -374,7 +374,7 @@ def write_edges(
     const u32[::1] final_ids,
     u16[::1] degree,
     u32[::1] target_out,
-    u16[::1] reaction_out,
+    u16[::1] patch_out,
 ):
     """Write the edges of the recorded steps from the rows [lo, hi), and return their number.
 
@@ -394,7 +394,7 @@ def write_edges(
                         if is_provisional and state_id >= base
                         else state_id
                     )
-                    reaction_out[index] = min(reaction[j], <i32>UNKNOWN_REACTION)
+                    patch_out[index] = min(patch[j], <i32>UNKNOWN_PATCH)
                     index += 1
             degree[r] = index - before
     return index

@@ -28,19 +28,19 @@ def tables(search: MemoizedSearch) -> tuple[Any, ...]:
     return tuple(map(list, (*by_state, *others, graph.out, graph.steps, graph.targets)))
 
 
-def history(model: Model, is_native: bool, *limits: Any, last_milestone: int = 99) -> list[Any]:
-    """Return the tables at each milestone and at the end, and the result."""
+def history(model: Model, is_native: bool, *limits: Any, last_threshold: int = 99) -> list[Any]:
+    """Return the tables at each threshold and at the end, and the result."""
     seen: list[Any] = []
 
-    def on_milestone(search: MemoizedSearch) -> int | None:
+    def on_threshold(search: MemoizedSearch) -> int | None:
         seen.append(tables(search))
-        return None if len(search.states) > last_milestone else len(search.states) + 3
+        return None if len(search.states) > last_threshold else len(search.states) + 3
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(native, "is_built", lambda: is_native)
         search = MemoizedSearch(model, *limits)
-        search.milestone = 2
-        search.on_milestone = on_milestone
+        search.threshold = 2
+        search.on_threshold = on_threshold
         result = search.explore(None)
         assert (search.inner_loop == search.fire_steps) != is_native
         seen += tables(search), replace(result, seconds=0, failed=None), str(result.failed)
@@ -62,8 +62,8 @@ def test_both_loops_fill_the_same_tables(
     model: Model, max_states: int | None, max_depth: int | None, first: bool, last: int
 ) -> None:
     limits = max_states, max_depth, first
-    expected = history(model, False, *limits, last_milestone=last)
-    assert history(model, True, *limits, last_milestone=last) == expected
+    expected = history(model, False, *limits, last_threshold=last)
+    assert history(model, True, *limits, last_threshold=last) == expected
 
 
 def test_both_loops_blame_the_same_step() -> None:

@@ -81,7 +81,7 @@ def count_states(
     counts share the memoized handler calls, which are most of the cost.
     """
 
-    def next_milestone(search: MemoizedSearch) -> int | None:
+    def next_threshold(search: MemoizedSearch) -> int | None:
         deadline.check()
         is_costly = sum(search.evaluated) * STATES_PER_EVALUATION > max_states
         return None if is_costly else len(search.states) + STATES_PER_TEST
@@ -91,8 +91,8 @@ def count_states(
         steps = tuple(step for step in model.steps if not without or fault_of(step) != without)
         model = replace(model, steps=steps, properties=())
         search = MemoizedSearch(model, max_states, MAX_DEPTH, first=False, context=context)
-        search.milestone = STATES_PER_TEST
-        search.on_milestone = next_milestone
+        search.threshold = STATES_PER_TEST
+        search.on_threshold = next_threshold
         is_complete = False
         try:
             with gc_disabled(), suppress(StopSearch):

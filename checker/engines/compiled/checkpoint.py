@@ -107,7 +107,7 @@ class Checkpoint(Manifest):
         search.levels = manifest["levels"]
         # Each edge holds an index into the memo tables. Those tables are not saved, so the indices
         # are now meaningless.
-        search.has_edge_reactions = False
+        search.has_edge_patches = False
         # The edges of the states that partial-order reduction later expanded in full.
         search.reexpanded = [
             (np.array(source, np.int64), np.array(target, np.int64))

@@ -21,7 +21,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     self-loops.
 
     `batch` must just have been expanded. Where possible, the constraint's result is cached by the
-    id of the step's effect (its *reaction*). So most successors need not be built.
+    id of the step's effect (its *patch*). So most successors need not be built.
     """
     candidates = search.candidates
     table = search.tables.constraints
@@ -32,14 +32,14 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
         entries = indices[selected].astype(np.uint32)
         return materialise_candidates(search, batch, parents, entries).rows
 
-    reactions = candidates.reaction.take(indices)
-    outcomes = table.outcomes.array.take(reactions)
+    patches = candidates.patch.take(indices)
+    outcomes = table.outcomes.array.take(patches)
     # A step effect marked UNDECIDED passes or fails the constraint in all states alike, so test one
     # successor. An effect marked VARIES needs a test of every successor.
     if len(undecided := np.flatnonzero(outcomes == UNDECIDED)):
-        distinct, first = np.unique(reactions[undecided], return_index=True)
+        distinct, first = np.unique(patches[undecided], return_index=True)
         table.decide(distinct, successors(undecided[first]))
-        outcomes[undecided] = table.outcomes.array.take(reactions[undecided])
+        outcomes[undecided] = table.outcomes.array.take(patches[undecided])
     varying = np.flatnonzero(outcomes == VARIES)
     for lo in range(0, len(varying), search.memory.batch):
         selected = varying[lo : lo + search.memory.batch]
@@ -71,11 +71,11 @@ def report_admitted(
     is_awaited = np.zeros(len(model.steps), bool)
     is_awaited[cut_offs.awaited_steps(model)] = True
     selected = np.flatnonzero(is_awaited[steps])
-    reactions = search.candidates.reaction.take(indices[selected])
-    distinct, first = np.unique(reactions, return_index=True)
+    patches = search.candidates.patch.take(indices[selected])
+    distinct, first = np.unique(patches, return_index=True)
     reported = search.tables.constraints.reported
-    for reaction, k in zip(distinct.tolist(), selected[first].tolist(), strict=True):
-        if reaction not in reported:
-            reported.add(reaction)
+    for patch, k in zip(distinct.tolist(), selected[first].tolist(), strict=True):
+        if patch not in reported:
+            reported.add(patch)
             state = search.tables.state(batch.rows[origin[k]].tolist())
             cut_offs.admit(model, int(steps[k]), state)

@@ -1,12 +1,12 @@
 """Speed up the search for cycles in the state graph, by ruling out edges that cannot lie on one.
 
-A state is a tuple of *slots*, such as nodes and channels. Each edge has a *reaction*: the memoized
+A state is a tuple of *slots*, such as nodes and channels. Each edge has a *patch*: the memoized
 effect of its step, which changes a few slots. Around a cycle, every slot returns to its old value.
-So a reaction can lie on a cycle only if other reactions can undo each of its changes, which the
+So a patch can lie on a cycle only if other patches can undo each of its changes, which the
 memo tables alone can tell.
 
-Reactions that fail this test are removed until a fixed point is reached. Usually none remains,
-which proves the state graph acyclic. Otherwise only the edges of the remaining reactions are
+Patches that fail this test are removed until a fixed point is reached. Usually none remains,
+which proves the state graph acyclic. Otherwise only the edges of the remaining patches are
 searched.
 """
 
@@ -23,7 +23,7 @@ from roamcheck.native.extension import (
     APPENDS,
     CHANGES,
     TAKES,
-    UNKNOWN_REACTION,
+    UNKNOWN_PATCH,
     write_selected_edges,
 )
 
@@ -38,9 +38,9 @@ VALUE_MASK = (1 << VALUE_BITS) - 1
 
 
 class SlotChanges(NamedTuple):
-    """Parallel arrays that list how reactions change the values of slots.
+    """Parallel arrays that list how patches change the values of slots.
 
-    A *change* is what one reaction (its `owner`) does to one slot, e.g. "append m to this channel".
+    A *change* is what one patch (its `owner`) does to one slot, e.g. "append m to this channel".
     A change may have several *transitions* from an old to a new value, e.g. [] -> [m] and [a] ->
     [a, m].
     """
@@ -84,24 +84,24 @@ def reversible_owners(changes: SlotChanges, owners: int, values: int) -> Mask:
 
 
 def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
-    """Return the (old, new) value pairs that the reactions of the relevant steps can cause.
+    """Return the (old, new) value pairs that the patches of the relevant steps can cause.
 
     Writing a slot gives one pair. Receiving from a channel, or appending to it, gives a pair for
     each known content of the channel to which it applies. `is_relevant` is indexed by step.
     """
-    owner: list[int] = []  # by change: its reaction
+    owner: list[int] = []  # by change: its patch
     written: list[tuple[int, int, int]] = []  # change, old value, new value
     looked_up: list[tuple[int, int]] = []  # change, trie node that maps old values to new ones
     taken: list[tuple[int, int]] = []  # change, received message
     both: list[tuple[int, int, int]] = []  # change, received message, trie node
-    for reaction, (step, message, old) in tables.operands.items():
+    for patch, (step, message, old) in tables.operands.items():
         if not is_relevant[step]:
             continue
-        columns = tables.reactions[reaction]
+        columns = tables.patches[patch]
         channel = columns[TAKES]  # the channel received from; -1 once that is recorded
         for slot, new in tables.change.items[columns[CHANGES] : columns[CHANGES + 1]]:
             written.append((len(owner), old[slot], new))
-            owner.append(reaction)
+            owner.append(patch)
             if slot == channel:
                 channel = -1
         for slot, node in tables.appended.items[columns[APPENDS] : columns[APPENDS + 1]]:
@@ -110,10 +110,10 @@ def slot_changes(tables: Tables, is_relevant: Mask) -> SlotChanges:
                 channel = -1
             else:
                 looked_up.append((len(owner), node))
-            owner.append(reaction)
+            owner.append(patch)
         if channel >= 0:
             taken.append((len(owner), message))
-            owner.append(reaction)
+            owner.append(patch)
     transitions = [
         np.array(written, np.int64).reshape(-1, 3).T,
         append_transitions(tables, looked_up),
@@ -196,22 +196,22 @@ def cyclic_states(search: StateGraph, alive: U8) -> scc.CyclicStates:
 def candidate_edges(search: StateGraph) -> EdgeList | None:
     """Return the recorded edges that may lie on a cycle, apart from `search.extra_edges()`.
 
-    Returns None if the edges' reactions are unknown, as after resuming from a checkpoint, or if
+    Returns None if the edges' patches are unknown, as after resuming from a checkpoint, or if
     more than MAX_EDGES edges remain.
     """
-    if not search.has_edge_reactions:
+    if not search.has_edge_patches:
         return None
     tables = search.tables
     # The mask of effects that can be undone stays valid until the memo tables grow.
-    table_size = len(tables.reactions.items), tables.entry_count
+    table_size = len(tables.patches.items), tables.entry_count
     if search.reversible_cache is None or search.reversible_cache[0] != table_size:
-        search.reversible_cache = table_size, reversible_reactions(search)
+        search.reversible_cache = table_size, reversible_patches(search)
     reversible = search.reversible_cache[1]
-    # Reaction ids that are too large for an edge's 16 bits are all stored as UNKNOWN_REACTION. Keep
-    # those edges if any of these reactions can be undone.
-    wanted = np.zeros(UNKNOWN_REACTION + 1, np.uint8)
-    wanted[: len(reversible)] = reversible[: UNKNOWN_REACTION + 1]
-    wanted[UNKNOWN_REACTION] = reversible[UNKNOWN_REACTION:].any()
+    # Patch ids that are too large for an edge's 16 bits are all stored as UNKNOWN_PATCH. Keep
+    # those edges if any of these patches can be undone.
+    wanted = np.zeros(UNKNOWN_PATCH + 1, np.uint8)
+    wanted[: len(reversible)] = reversible[: UNKNOWN_PATCH + 1]
+    wanted[UNKNOWN_PATCH] = reversible[UNKNOWN_PATCH:].any()
     # Start with empty arrays, so that there is always something to concatenate.
     selected = [EdgeList(np.empty(0, np.uint32), np.empty(0, np.uint32))]
     blocks = iter(search.extents() if wanted.any() else ())
@@ -224,7 +224,7 @@ def candidate_edges(search: StateGraph) -> EdgeList | None:
                     first,
                     search.degree.read(first, last),
                     search.edges.read(lo, hi),
-                    search.edge_reactions.read(lo, hi),
+                    search.edge_patches.read(lo, hi),
                     wanted,
                 )
                 for first, last, lo, hi in group
@@ -235,29 +235,29 @@ def candidate_edges(search: StateGraph) -> EdgeList | None:
     return EdgeList(*(np.concatenate(column) for column in zip(*selected, strict=True)))
 
 
-def reversible_reactions(search: StateGraph) -> Mask:
-    """Return a mask of the memoized step effects (reactions) that may lie on a cycle."""
+def reversible_patches(search: StateGraph) -> Mask:
+    """Return a mask of the memoized step effects (patches) that may lie on a cycle."""
     tables = search.tables
     if search.reduction is None:  # only the edges of protocol steps are recorded
         is_relevant = tables.is_protocol.array > 0
     else:
         is_relevant = np.ones(len(search.model.steps), bool)
     changes = slot_changes(tables, is_relevant)
-    can_be_undone = reversible_owners(changes, len(tables.reactions.items), len(tables.values))
-    # A step that is not `is_relevant` has no entries in `changes`, so its reactions would wrongly
+    can_be_undone = reversible_owners(changes, len(tables.patches.items), len(tables.values))
+    # A step that is not `is_relevant` has no entries in `changes`, so its patches would wrongly
     # look reversible. Exclude them.
-    relevant = [reaction for reaction, (step, _, _) in tables.operands.items() if is_relevant[step]]
+    relevant = [patch for patch, (step, _, _) in tables.operands.items() if is_relevant[step]]
     reversible = np.zeros_like(can_be_undone)
     reversible[relevant] = can_be_undone[relevant]
     return reversible
 
 
-def select_edges(first: int, degree: U16, edges: U32, reaction: U16, wanted: U8) -> EdgeList:
-    """Return the edges whose memoized effect (`reaction`) is marked in `wanted`.
+def select_edges(first: int, degree: U16, edges: U32, patch: U16, wanted: U8) -> EdgeList:
+    """Return the edges whose memoized effect (`patch`) is marked in `wanted`.
 
     `degree` and `edges` are the adjacency lists of consecutive states, from state `first` on.
     """
     source = np.empty(len(edges), np.uint32)
     target = np.empty(len(edges), np.uint32)
-    count = write_selected_edges(first, degree, edges, reaction, wanted, source, target)
+    count = write_selected_edges(first, degree, edges, patch, wanted, source, target)
     return EdgeList(source[:count].copy(), target[:count].copy())

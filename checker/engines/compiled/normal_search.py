@@ -157,7 +157,7 @@ class NormalSearch(CompiledSearch):
         self.has_rules = bool(form.rules) or form.renamings > 1
         # The cycle check usually skips edges that no step can undo. Turn that off: a step may raise
         # a number that a rewrite rule lowers again, which forms a cycle.
-        self.has_edge_reactions = False
+        self.has_edge_patches = False
 
     def row_type(self) -> DTypeLike:
         return np.uint32  # rewriting states may create value ids beyond 16 bits
@@ -195,7 +195,7 @@ class NormalSearch(CompiledSearch):
             rows,
             candidates.start,
             candidates.size,
-            candidates.reaction,
+            candidates.patch,
             candidates.fingerprints,
             aligned_zeros((rows.shape[1],), np.uint32),
             aligned_zeros((2, self.normal.form.renamings), np.uint64),

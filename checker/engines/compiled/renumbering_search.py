@@ -162,7 +162,7 @@ class RenumberingSearch(NormalSearch):
         _, targets = new.by_row(rows)
         new.fingerprints[targets] = old.fingerprints[sources]
         new.step[targets] = old.step[sources]
-        new.reaction[targets] = old.reaction[sources]
+        new.patch[targets] = old.patch[sources]
         new.enabled_flags[:rows] = old.enabled_flags[:rows]
         new.pruned = old.pruned
         moved = np.empty(len(old.step), np.int64)
@@ -192,7 +192,7 @@ class RenumberingSearch(NormalSearch):
             kept=min(count, self.max_states - self.states),
         )
         # Any slot may have changed, so every invariant is checked.
-        candidates.reaction[indices] = self.tables.initial_reaction()
+        candidates.patch[indices] = self.tables.initial_patch()
         SafetyChecker(self, candidates, new).finish()
         new.quiescent = int(np.count_nonzero(states.busy[: new.kept] == 0))
         self.choices.extend(self.mappings[indices[: new.kept]])

@@ -98,10 +98,10 @@ class StateGraph:
             "edges": self.edges,
             "full": self.full,
         }
-        # Per edge: the id of its step's memoized effect (*reaction*), or UNKNOWN_REACTION. These
+        # Per edge: the id of its step's memoized effect (*patch*), or UNKNOWN_PATCH. These
         # ids are unavailable after resuming, because a checkpoint does not save the memo tables.
-        self.edge_reactions = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)
-        self.has_edge_reactions = True
+        self.edge_patches = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)
+        self.has_edge_patches = True
         # Caches a mask of the step effects that may lie on a cycle. The memo tables' sizes are kept
         # with it, because the mask is stale once they grow.
         self.reversible_cache: tuple[tuple[int, int], Mask] | None = None

@@ -9,7 +9,7 @@ state is a *row*, with one value id per *slot* (state variable). Three things sa
   reads. The previous state has passed the other predicates.
 * The inner loop runs as native code, if the extension is built.
 
-At given numbers of states (*milestones*), a callback may stop this search and *hand over* to a
+At given numbers of states (*thresholds*), a callback may stop this search and *hand over* to a
 search with partial-order reduction, or to the compiled engine.
 """
 
@@ -98,11 +98,11 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         self.canonical: Callable[[Row], Row] | None = None  # maps a row to its representative
         if context.symmetry is not None:
             self.canonical = context.symmetry.representatives(self.values)
-        # Called at `milestone` states. It returns the next milestone, or None to hand over.
-        self.on_milestone: Callable[[MemoizedSearch], int | None] = lambda search: None
-        self.milestone: int | None = None
+        # Called at `threshold` states. It returns the next threshold, or None to hand over.
+        self.on_threshold: Callable[[MemoizedSearch], int | None] = lambda search: None
+        self.threshold: int | None = None
         self.hands_over = False  # whether the search stopped so that another can take over
-        self.seeks_early_lasso = first  # look for fair cycles at the first milestone
+        self.seeks_early_lasso = first  # look for fair cycles at the first threshold
         self.failed_state: int | None = None  # the state whose expansion raised
         # By step: the predicates to check again after it, since it may change what they read.
         self.constraint_checks: list[list[Check]] = []
@@ -238,8 +238,8 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         i = len(self.states)
         if i == self.max_states:
             raise StopSearch
-        if self.milestone is not None and i >= self.milestone:
-            self.pass_milestone()
+        if self.threshold is not None and i >= self.threshold:
+            self.pass_threshold()
         self.ids[row] = i
         self.states.append(row)
         self.origin.append(origin)
@@ -255,18 +255,18 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
                 break
         return i
 
-    def pass_milestone(self) -> None:
-        """Ask `on_milestone` for the next milestone. Raises StopSearch to hand over or to finish.
+    def pass_threshold(self) -> None:
+        """Ask `on_threshold` for the next threshold. Raises StopSearch to hand over or to finish.
 
         A search that should stop at its first violation also looks for fair cycles at the first
-        milestone, among all the states expanded so far.
+        threshold, among all the states expanded so far.
         """
         if self.seeks_early_lasso:
             self.seeks_early_lasso = False
             if self.lookout.look_at_all(self):
                 raise StopSearch
-        self.milestone = self.on_milestone(self)
-        if self.milestone is None:
+        self.threshold = self.on_threshold(self)
+        if self.threshold is None:
             self.hands_over = True
             raise StopSearch
 

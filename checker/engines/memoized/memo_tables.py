@@ -9,7 +9,7 @@ Three kinds of table, filled on demand, give a row's successors:
 1. Which actions may be enabled? One slot, the action's *trigger*, often rules it out: an empty
    channel has nothing to deliver. So each value of a trigger maps to the actions that remain,
    called *cases*.
-2. What does a case do? The values that it reads map to its *reactions*: the writes and appends of
+2. What does a case do? The values that it reads map to its *patches*: the writes and appends of
    each outcome.
 3. What does an append give? The slot's old value id maps to the new one.
 
@@ -79,15 +79,15 @@ class Precondition(NamedTuple):
     guards: tuple[tuple[StepConstraint, dict[int, bool], MemoizedFunction], ...]
 
 
-# The records of the inner loop are plain tuples, which Python unpacks fastest. A `Reaction` is
+# The records of the inner loop are plain tuples, which Python unpacks fastest. A `Patch` is
 # (index of the outcome, writes, appends). A write is (slot, new value id). An append is (slot, map
 # from its old value id to its new one).
-Reaction = tuple[int, tuple[tuple[Slot, int], ...], tuple[tuple[Slot, ValueCache[int]], ...]]
-Reactions = dict[Hashable, tuple[Reaction, ...]]  # by the values read; empty if disabled
+Patch = tuple[int, tuple[tuple[Slot, int], ...], tuple[tuple[Slot, ValueCache[int]], ...]]
+Patches = dict[Hashable, tuple[Patch, ...]]  # by the values read; empty if disabled
 # Placeholders for the table of a case.
-NEVER_ENABLED: Reactions = {}  # the action is disabled, but its constraints are still checked
-BY_CHANNEL: Reactions = {}  # the real table depends on a channel that is not the trigger
-NO_REACTION = Disabled("the action has this outcome")
+NEVER_ENABLED: Patches = {}  # the action is disabled, but its constraints are still checked
+BY_CHANNEL: Patches = {}  # the real table depends on a channel that is not the trigger
+NO_PATCH = Disabled("the action has this outcome")
 
 
 @record(slots=True)
@@ -103,7 +103,7 @@ class MemoizedAction:
     selector: tuple[Slot, Callable[[Any], Footprint | Disabled]] | None
     last_case: Case | None = None  # the latest case that receives from no channel
     # The latest footprint, with its key function and its tables by message.
-    last_tables: tuple[Footprint, Callable[[Row], Hashable], dict[str, Reactions]] | None = None
+    last_tables: tuple[Footprint, Callable[[Row], Hashable], dict[str, Patches]] | None = None
 
     @property
     def trigger(self) -> Slot | None:
@@ -116,11 +116,9 @@ class MemoizedAction:
 
 
 # A `Case` is an action, prepared for one value of its trigger: (action, whether it has further
-# conditions, footprint, key function, table of reactions, input channel, id of that channel without
+# conditions, footprint, key function, table of patches, input channel, id of that channel without
 # its first message).
-Case = tuple[
-    MemoizedAction, bool, Footprint, Callable[[Row], Hashable], Reactions, Slot | None, int
-]
+Case = tuple[MemoizedAction, bool, Footprint, Callable[[Row], Hashable], Patches, Slot | None, int]
 
 
 @record(frozen=True, slots=True)
@@ -152,7 +150,7 @@ def memoize(
 
 
 def tables_key(group: StepGroup, footprint: Footprint) -> Hashable:
-    """Return the key in `MemoTables.reactions` for an action with this footprint."""
+    """Return the key in `MemoTables.patches` for an action with this footprint."""
     return group.key, footprint.takes, footprint.reads, footprint.appends, footprint.emptiness_only
 
 
@@ -167,7 +165,7 @@ def make_precondition(step: Step) -> Precondition | None:
 
 
 class MemoTables(Translation):
-    """The value ids of one model, and the caches of its cases and reactions."""
+    """The value ids of one model, and the caches of its cases and patches."""
 
     def __init__(self, model: Model) -> None:
         self.values: list[Any] = []  # by value id
@@ -178,10 +176,10 @@ class MemoTables(Translation):
         self.channels: dict[int, tuple[str, int]] = {}
         # (slot, identity of the appended messages) -> a map from the slot's old id to its new one.
         self.append_results: dict[tuple[Slot, str], AppendCache] = {}
-        # (action, accessed slots) -> identity of the received message -> table of reactions.
-        self.reactions: dict[Hashable, dict[str, Reactions]] = {}
-        # The effects of all of an action's outcomes, by (`id` of a table of reactions, key). They
-        # are stored only if an outcome is permanently disabled. Reactions omit that fact, but the
+        # (action, accessed slots) -> identity of the received message -> table of patches.
+        self.patches: dict[Hashable, dict[str, Patches]] = {}
+        # The effects of all of an action's outcomes, by (`id` of a table of patches, key). They
+        # are stored only if an outcome is permanently disabled. Patches omit that fact, but the
         # compiled engine's partial-order reduction needs it.
         self.permanent_effects: dict[tuple[int, Hashable], Effects] = {}
         # (slots read, channels only tested for emptiness) -> a function from a row to a table key.
@@ -304,10 +302,10 @@ class MemoTables(Translation):
                         if (case := self.make_case(action, footprint, row[takes or 0])) is None:
                             continue
                         table, takes, tail = case[4:]
-                reactions = table.get(key := project(row))
-                if reactions is None:
-                    reactions = self.evaluate_action(action, footprint, row, table, key)
-                for choice, changes, appends in reactions:
+                patches = table.get(key := project(row))
+                if patches is None:
+                    patches = self.evaluate_action(action, footprint, row, table, key)
+                for choice, changes, appends in patches:
                     after = [*source]
                     if takes is not None:
                         after[takes] = tail
@@ -384,7 +382,7 @@ class MemoTables(Translation):
         """Return an action's case, or None if its input channel is empty.
 
         `channel` is the value id of that channel, and is unused if the action has none. Cases with
-        the same first message share their table of reactions.
+        the same first message share their table of patches.
         """
         takes = footprint.takes
         tail = 0
@@ -399,7 +397,7 @@ class MemoTables(Translation):
         else:
             return None
         if action.last_tables is None or action.last_tables[0] is not footprint:
-            tables = self.reactions.setdefault(tables_key(action.group, footprint), {})
+            tables = self.patches.setdefault(tables_key(action.group, footprint), {})
             action.last_tables = footprint, self.key_function(footprint), tables
         _, project, tables = action.last_tables
         is_conditional = action.precondition is not None or action.budget is not None
@@ -442,13 +440,13 @@ class MemoTables(Translation):
         action: MemoizedAction,
         footprint: Footprint,
         row: Row,
-        table: Reactions,
+        table: Patches,
         key: Hashable,
-    ) -> tuple[Reaction, ...]:
-        """Run an action on `row`. Return its reactions, and cache them as `table[key]`.
+    ) -> tuple[Patch, ...]:
+        """Run an action on `row`. Return its patches, and cache them as `table[key]`.
 
         If an outcome raises, nothing is cached. The earlier outcomes must still fire first. So the
-        result ends in a dummy reaction, which raises the exception when it is applied.
+        result ends in a dummy patch, which raises the exception when it is applied.
         """
         # The message that the action consumes: the first one in its channel.
         known = self.values
@@ -461,16 +459,16 @@ class MemoTables(Translation):
         if len(effects) > 1:
             # Raises BranchLimitExceeded if the model has fewer steps than outcomes.
             action.group.require_steps(len(effects))
-        reactions = []
+        patches = []
         for effect in effects:
             if isinstance(effect, tuple):
-                reactions.append(effect)
+                patches.append(effect)
             elif isinstance(effect, Exception):  # the earlier outcomes fire first
                 raising_append = 0, ValueCache[int](partial(reraise, effect.with_traceback(None)))
-                return (*reactions, (effects.index(effect), (), (raising_append,)))
+                return (*patches, (effects.index(effect), (), (raising_append,)))
             elif effect.permanent:
                 self.permanent_effects[id(table), key] = effects
-        result = table[key] = tuple(reactions)
+        result = table[key] = tuple(patches)
         return result
 
     def appender(self, slot: Slot, messages: tuple[SlotItem, ...]) -> AppendCache:
@@ -490,13 +488,13 @@ class MemoTables(Translation):
         permanently disabled, but not always why.
         """
         message = identity(footprint.message if footprint.takes is None else head)
-        if not (table := self.reactions.get(tables_key(group, footprint), {}).get(message)):
+        if not (table := self.patches.get(tables_key(group, footprint), {}).get(message)):
             return None
         key = self.key_function(footprint)(row)
-        if (reactions := table.get(key)) is None:
+        if (patches := table.get(key)) is None:
             return None
-        effects = [*self.permanent_effects.get((id(table), key), [NO_REACTION] * group.size)]
-        for choice, changes, appends in reactions:
+        effects = [*self.permanent_effects.get((id(table), key), [NO_PATCH] * group.size)]
+        for choice, changes, appends in patches:
             writes = tuple([(slot, self.values[value_id]) for slot, value_id in changes])
             sends = tuple([(slot, cast("AppendCache", cache).messages) for slot, cache in appends])
             effects[choice] = choice, writes, sends

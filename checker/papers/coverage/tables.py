@@ -14,8 +14,8 @@ from typing import Any
 from roamcheck.checker.engines.memoized.memo_tables import (
     MemoizedAction,
     MemoTables,
-    Reaction,
-    Reactions,
+    Patch,
+    Patches,
     Row,
 )
 from roamcheck.model.interface import Footprint, Model, Slot, SlotItem
@@ -34,7 +34,7 @@ class CoveringTables(MemoTables):
         super().__init__(model)
         self.coverage = coverage
         self.known: dict[
-            Hashable, tuple[tuple[Reaction, ...], int]
+            Hashable, tuple[tuple[Patch, ...], int]
         ] = {}  # each result, with the bit set of the lines that produced it
         self.known_appends: dict[Hashable, tuple[int, int]] = {}
         self.filled: list[dict[Any, Any]] = []  # the tables that the current search has used
@@ -48,9 +48,9 @@ class CoveringTables(MemoTables):
         action: MemoizedAction,
         footprint: Footprint,
         row: Row,
-        table: Reactions,
+        table: Patches,
         key: Hashable,
-    ) -> tuple[Reaction, ...]:
+    ) -> tuple[Patch, ...]:
         coverage = self.coverage
         if not table:
             self.filled.append(table)

@@ -76,8 +76,8 @@ def test_search_continues_when_a_branch_limit_grows(order, losses, max_states, m
 def states_at_hand_over(model):
     """Return the number of states at which the search hands over, or None if it does not."""
     search = MemoizedSearch(model, None, None, False)
-    search.milestone = 100
-    search.on_milestone = handover.hand_over_if_wide
+    search.threshold = 100
+    search.on_threshold = handover.hand_over_if_wide
     search.explore(None)
     return len(search.states) if search.hands_over else None
 

@@ -45,7 +45,7 @@ class Candidates:
         # By candidate:
         self.fingerprints = np.empty((capacity, width), np.uint64)
         self.step = np.empty(capacity, np.uint16)
-        self.reaction = np.empty(capacity, np.int32)  # the id of the step's memoized effect
+        self.patch = np.empty(capacity, np.int32)  # the id of the step's memoized effect
         # The successor's place in its visited-set shard.
         self.position = np.empty(capacity, np.uint32)
         # `target` is each successor's state id. If `is_provisional`, the ids of new states must be

@@ -1,7 +1,7 @@
 """Cache whether a step leads to a state that violates a state constraint (a search bound).
 
-A *reaction* is the memoized effect of a step on one combination of inputs. It changes some *slots*
-(state variables). Often the reaction alone decides whether the successor is inside the constraints,
+A *patch* is the memoized effect of a step on one combination of inputs. It changes some *slots*
+(state variables). Often the patch alone decides whether the successor is inside the constraints,
 so they need not be evaluated in each state.
 """
 
@@ -17,30 +17,30 @@ from roamcheck.model.interface import Predicate, Slot
 from .column import Column
 from .predicates import BatchPredicates
 
-# Whether a reaction's successors satisfy the constraints, given that the parent does. UNDECIDED:
+# Whether a patch's successors satisfy the constraints, given that the parent does. UNDECIDED:
 # the answer is the same in all states, but not yet known. VARIES: it depends on the rest of the
 # state.
 INSIDE, OUTSIDE, UNDECIDED, VARIES = range(4)
 
 
 class ConstraintTable:
-    """A model's state constraints, and for each reaction whether its successors violate them."""
+    """A model's state constraints, and for each patch whether its successors violate them."""
 
     def __init__(self, constraints: Sequence[Predicate], batch: BatchPredicates) -> None:
         self.constraints = constraints
         self.batch = batch
         self.outcomes = Column(np.uint8)
-        self.reported: set[int] = set()  # reactions already reported to `CutOffs` as inside
+        self.reported: set[int] = set()  # patches already reported to `CutOffs` as inside
         # For each slot: find the constraints that read it, and collect all slots that they read.
         self._read_with: dict[Slot, set[Slot]] = {}
         for constraint in constraints:
             for slot in constraint.observed:
                 self._read_with.setdefault(slot, set()).update(constraint.observed)
 
-    def add_reaction(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
-        """Record whether a new reaction can lead outside the constraints.
+    def add_patch(self, touched: Iterable[Slot], overwritten: Iterable[Slot]) -> None:
+        """Record whether a new patch can lead outside the constraints.
 
-        The reaction changes the slots `touched`, and sets the slots `overwritten` to fixed values.
+        The patch changes the slots `touched`, and sets the slots `overwritten` to fixed values.
         If the affected constraints read only fixed values, the answer is the same in every state.
         It stays UNDECIDED until one successor is seen.
         """
@@ -59,7 +59,7 @@ class ConstraintTable:
             outside |= self.batch.failing(constraint, rows, ~outside)
         return outside
 
-    def decide(self, reactions: Integers, successors: StateVectors) -> None:
-        """Record the outcomes of UNDECIDED reactions, given one successor of each."""
-        for reaction, leaves in zip(reactions.tolist(), self.outside(successors), strict=True):
-            self.outcomes[reaction] = OUTSIDE if leaves else INSIDE
+    def decide(self, patches: Integers, successors: StateVectors) -> None:
+        """Record the outcomes of UNDECIDED patches, given one successor of each."""
+        for patch, leaves in zip(patches.tolist(), self.outside(successors), strict=True):
+            self.outcomes[patch] = OUTSIDE if leaves else INSIDE

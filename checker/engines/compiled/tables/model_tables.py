@@ -38,7 +38,7 @@ class Tables(StepTables):
             self.entry_count,
             len(self.values),
             len(self.cases),
-            len(self.reactions.items),
+            len(self.patches.items),
             len(self.checks.triggered.items),
         )
         if view.arrays is not None and view.size == size:
@@ -69,7 +69,7 @@ class Tables(StepTables):
             start=self.start.array,
             read_range=self.read_range.array,
             read_slots=self.read_slots.array,
-            reactions=self.reactions.array,
+            patches=self.patches.array,
             delta=self.delta.array,
             change=self.change.array,
             append=self.appended.array,

@@ -4,7 +4,7 @@ An action, such as a handler call, has one step for each possible outcome. The s
 (*slots*) that it accesses are its *footprint*, which may vary with the state.
 
 Each pair of outcome and footprint is a *case*, and has its own cache. That cache is a trie from the
-received message and the values read to the step's effect (*reaction*). If the native code (a
+received message and the values read to the step's effect (*patch*). If the native code (a
 kernel) finds an entry missing, Python runs the action once and caches all its outcomes.
 
 Cases do not refer to step indices, so they stay valid if the model is rebuilt with more steps per
@@ -34,7 +34,7 @@ from roamcheck.native.extension import (
 from roamcheck.nodes.values.identity import identity
 
 from .column import Column
-from .reaction_table import InternedReactions
+from .patch_table import InternedPatches
 from .value_table import Memos, Row
 
 # The outcomes of `Step.constraints`, as bit flags.
@@ -49,10 +49,10 @@ class CaseGroup(NamedTuple):
     ids: list[int]  # by outcome
 
 
-class StepTables(InternedReactions):
+class StepTables(InternedPatches):
     """The memoized steps of one model.
 
-    Each case has a trie, which maps the ids of its inputs to the id of a reaction. A negative code
+    Each case has a trie, which maps the ids of its inputs to the id of a patch. A negative code
     in place of that id means that the step is disabled or raises.
     """
 
@@ -63,7 +63,7 @@ class StepTables(InternedReactions):
         copies of the trie: one for each thread that may update its copy while kernels read another.
         """
         super().__init__(model, memos, wide, views)
-        # By reaction: the index of the first step that had it, the id of the received message or
+        # By patch: the index of the first step that had it, the id of the received message or
         # -1, and the value id in each slot that it read.
         self.operands: dict[int, tuple[int, int, dict[Slot, int]]] = {}
         # Columns for the kernels, by case:
@@ -130,8 +130,8 @@ class StepTables(InternedReactions):
         evaluated = dict(zip(moved, self.evaluated, strict=True))
         self.evaluated = [evaluated.get(index, 0) for index in range(len(model.steps))]
         self.operands = {
-            reaction: (moved[index], message, old)
-            for reaction, (index, message, old) in self.operands.items()
+            patch: (moved[index], message, old)
+            for patch, (index, message, old) in self.operands.items()
         }
         self.model = model
         self.lookup.discard(FAILED)
@@ -313,11 +313,11 @@ class StepTables(InternedReactions):
                 if case_id < 0:
                     return
             # An enabled step also needs the new values of its output channels and its budget.
-            if (reaction := self._reaction(group, case_id, row)) >= 0:
-                self._memoize_appends(row, reaction, index)
+            if (patch := self._patch(group, case_id, row)) >= 0:
+                self._memoize_appends(row, patch, index)
 
-    def _reaction(self, group: StepGroup, case_id: int, row: Row) -> int:
-        """Return a case's reaction in a state, or a negative code.
+    def _patch(self, group: StepGroup, case_id: int, row: Row) -> int:
+        """Return a case's patch in a state, or a negative code.
 
         `row` holds the state's value ids. The action is evaluated unless the result is memoized.
         """
@@ -356,7 +356,7 @@ class StepTables(InternedReactions):
     def _evaluate(
         self, group: StepGroup, footprint: Footprint, message: int, row: Row
     ) -> list[int]:
-        """Return the reaction id or negative code of each step of an action in the state `row`.
+        """Return the patch id or negative code of each step of an action in the state `row`.
 
         The action is run, unless the Python engine has already cached its effects. `message` is the
         id of the received message, or -1.
@@ -367,7 +367,7 @@ class StepTables(InternedReactions):
         adopted = self.memos.steps
         try:
             effects = None
-            if adopted.reactions:
+            if adopted.patches:
                 effects = adopted.known_effects(group, footprint, head, tuple(row))
             if effects is None:
                 values = [self.values[row[slot]] for slot in footprint.reads]
@@ -385,7 +385,7 @@ class StepTables(InternedReactions):
                 # An outcome that failed is given as its exception.
                 if isinstance(effect, Exception):
                     raise effect.with_traceback(None)
-                codes.append(self._add_reaction(group, footprint.takes, old, effect))
+                codes.append(self._add_patch(group, footprint.takes, old, effect))
                 self.operands[codes[-1]] = group.first + choice, message, old
             except Exception as cause:
                 self.has_failed_outcome = True

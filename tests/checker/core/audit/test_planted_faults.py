@@ -173,11 +173,11 @@ def memo_of_steps_ignores_the_node(patch):
 
 
 def memo_of_steps_loses_a_step(patch):
-    def evaluate(original, tables, action, footprint, row, reactions, key):
-        outcomes = original(tables, action, footprint, row, reactions, key)
+    def evaluate(original, tables, action, footprint, row, patches, key):
+        outcomes = original(tables, action, footprint, row, patches, key)
         if "x" not in dict(action.step.arguments)["message"]:
             return outcomes
-        reactions[key] = ()
+        patches[key] = ()
         return ()
 
     wrap(patch, memo_tables.MemoTables, "evaluate_action", evaluate)

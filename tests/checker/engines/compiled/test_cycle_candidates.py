@@ -186,7 +186,7 @@ def test_cycles_are_found_with_memoized_transition_ids_beyond_16_bits() -> None:
     model = squares(200)
     assert summary(compiled.explore(model)) == summary(reference.explore(model))
     search = finished_search(model)
-    assert len(search.tables.reactions.items) > cycle_candidates.UNKNOWN_REACTION
+    assert len(search.tables.patches.items) > cycle_candidates.UNKNOWN_PATCH
     assert_same_cycles(search, np.ones(len(search.degree), np.uint8))
 
 

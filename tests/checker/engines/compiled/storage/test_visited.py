@@ -73,12 +73,12 @@ def test_visited_set_numbers_new_states_in_order(
             expected.append(known.setdefault(key, len(known)))
         cuts = [rows * task // tasks for task in range(tasks + 1)]
         assert visited_set.insert(candidates, rows, list(pairwise(cuts)), base) == len(known) - base
-        degree, out, reactions = (
+        degree, out, patches = (
             np.empty(rows, np.uint16),
             np.empty(n, np.uint32),
             np.empty(n, np.uint16),
         )
-        all_steps, step, reaction = (
+        all_steps, step, patch = (
             np.ones(1, np.uint8),
             np.zeros(n, np.uint16),
             np.arange(70_000 - n, 70_000, dtype=np.int32),
@@ -88,7 +88,7 @@ def test_visited_set_numbers_new_states_in_order(
                 all_steps,
                 candidates.target,
                 step,
-                reaction,
+                patch,
                 candidates.start,
                 candidates.size,
                 0,
@@ -97,7 +97,7 @@ def test_visited_set_numbers_new_states_in_order(
                 candidates.id_translation,
                 degree,
                 out,
-                reactions,
+                patches,
             )
             == n
         )
@@ -105,9 +105,7 @@ def test_visited_set_numbers_new_states_in_order(
         indices = np.concatenate(
             [np.arange(candidates.start[r], candidates.start[r] + size[r]) for r in range(rows)]
         )
-        assert (
-            reactions.tolist() == np.minimum(reaction[indices], kernels.UNKNOWN_REACTION).tolist()
-        )
+        assert patches.tolist() == np.minimum(patch[indices], kernels.UNKNOWN_PATCH).tolist()
         fresh = len(known) - base
         assert [bytes(candidates.fingerprints[j]) for j in candidates.new[:fresh]] == list(known)[
             base:

@@ -1,9 +1,9 @@
 """Store the effects of steps as integer tables, which the native search code applies to states.
 
-A state has one value id per *slot* (state variable). A *reaction* is the effect of a step on one
+A state has one value id per *slot* (state variable). A *patch* is the effect of a step on one
 combination of the values that it reads.
 
-A step appends to a channel without reading it, so one reaction must work for any contents of that
+A step appends to a channel without reading it, so one patch must work for any contents of that
 channel. It therefore refers to a lookup table (a *trie node*) from old contents to new contents.
 Spending from a budget, such as the number of faults left, works in the same way.
 """
@@ -40,11 +40,11 @@ class Causes(dict[int, Exception]):
         return next(iter(self.values()))
 
 
-class InternedReactions(ValueTable):
-    """The reactions of one model, and the results of their appends and budget costs."""
+class InternedPatches(ValueTable):
+    """The patches of one model, and the results of their appends and budget costs."""
 
     def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
-        """Create the tables, with no reactions yet.
+        """Create the tables, with no patches yet.
 
         `wide` selects 128-bit fingerprints. `views` is the number of array copies of the trie.
         """
@@ -53,14 +53,14 @@ class InternedReactions(ValueTable):
         # By step: the first exception that it raised.
         self.causes = Causes()
         self._unchanged = (0,) * self.width  # the fingerprint change of a step that writes nothing
-        # A reaction's row has its input channel or -1, and then its ranges of rows in three tables:
+        # A patch's row has its input channel or -1, and then its ranges of rows in three tables:
         # (start, end) in `change` and in `appended`, and (start, middle, end) in
         # `checks.triggered`.
-        self.reactions = Column(np.int32, 8)
-        self.delta = Column(np.uint64, self.width)  # by reaction: XORed into the fingerprint
+        self.patches = Column(np.int32, 8)
+        self.delta = Column(np.uint64, self.width)  # by patch: XORed into the fingerprint
         self.change = Column(np.uint32, 2)  # a slot, and the id of its new value
         self.appended = Column(np.uint32, 2)  # a slot, and the trie node that gives its new value
-        self._initial_reaction: int | None = None
+        self._initial_patch: int | None = None
         self.lock = Lock()  # the expanding and committing threads both add entries
         self.checks = CheckTables(model, memos.predicates, self.lookup, self.lock)
         for value_id, slot in enumerate(self.slots):
@@ -80,24 +80,24 @@ class InternedReactions(ValueTable):
         self.checks.add_value(slot, value_id)
         return value_id
 
-    def initial_reaction(self) -> int:
-        """Return the id of a dummy reaction that changes nothing but has every invariant checked.
+    def initial_patch(self) -> int:
+        """Return the id of a dummy patch that changes nothing but has every invariant checked.
 
         It is used for the initial states.
         """
-        if self._initial_reaction is not None:
-            return self._initial_reaction
+        if self._initial_patch is not None:
+            return self._initial_patch
         self.delta.append(self._unchanged)
         checks = self.checks.trigger_all()
-        self.constraints.add_reaction(touched=(), overwritten=())
+        self.constraints.add_patch(touched=(), overwritten=())
         # No input channel, and empty ranges of changes and appends.
-        self._initial_reaction = self.reactions.append((-1, 0, 0, 0, 0, *checks))
-        return self._initial_reaction
+        self._initial_patch = self.patches.append((-1, 0, 0, 0, 0, *checks))
+        return self._initial_patch
 
-    def _add_reaction(
+    def _add_patch(
         self, group: StepGroup, takes: Slot | None, old: dict[Slot, int], effect: Effect
     ) -> int:
-        """Store the effect of a step of `group`, and return its reaction id.
+        """Store the effect of a step of `group`, and return its patch id.
 
         `takes` is the channel that the step receives from, if any. `old` has the value id in each
         slot that the step read.
@@ -137,8 +137,8 @@ class InternedReactions(ValueTable):
         changes = self.change.extend([*new_ids.items()])
         appended = self.appended.extend(looked_up)
         self.delta.append(delta)
-        self.constraints.add_reaction(touched, new_ids)
-        return self.reactions.append((-1 if takes is None else takes, *changes, *appended, *checks))
+        self.constraints.add_patch(touched, new_ids)
+        return self.patches.append((-1 if takes is None else takes, *changes, *appended, *checks))
 
     def _update_node(self, update: Callable[..., Value], *arguments: object) -> int:
         """Return a new trie node that memoizes `update(old value, *arguments)`."""
@@ -156,13 +156,13 @@ class InternedReactions(ValueTable):
                 self.lookup.put(node, old_id, new_id)
         return self._append_nodes[key]
 
-    def _memoize_appends(self, row: Row, reaction: int, index: int) -> None:
-        """Memoize the new channel and budget values that `reaction` produces in the state `row`.
+    def _memoize_appends(self, row: Row, patch: int, index: int) -> None:
+        """Memoize the new channel and budget values that `patch` produces in the state `row`.
 
         An exception is recorded as a failure of step `index`.
         """
-        # The input channel, and the reaction's rows in `appended`.
-        taken, _, _, lo, hi = self.reactions.items[reaction][: APPENDS + 2]
+        # The input channel, and the patch's rows in `appended`.
+        taken, _, _, lo, hi = self.patches.items[patch][: APPENDS + 2]
         for slot, node in self.appended.items[lo:hi]:
             # In the input channel, the received message is removed before the append.
             old_id = row[slot] if slot != taken else self.tail[row[slot]]

@@ -2,7 +2,7 @@
 
 Each is a Hypothesis example: a record of random choices. It reproduces its run only if this file
 draws those choices in the same order, so the draws must not change. Those releases searched in
-*stages*. Each stage ended at a new violation, and has a folder of its own.
+stages. Each stage ended at a new violation, and has a folder of its own.
 """
 
 from __future__ import annotations

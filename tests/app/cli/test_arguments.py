@@ -72,6 +72,11 @@ def test_the_options_of_a_subcommand_are_looked_over(run):
     assert "[repeated-option]" in run("scenarios list --json a --json b").stderr
 
 
+@pytest.mark.parametrize("line", ["scenarios", "scenarios lst"])
+def test_a_missing_or_unknown_subcommand_is_a_usage_error(run, line):
+    assert run(line).returncode == 2
+
+
 def test_equal_values_and_repeatable_options_get_no_warning(run):
     line = "check client-migration-publish --property delivered --property no-duplicate"
     line += " --protocol mft-pubsub-r --protocol mft-pubsub-r"

@@ -24,7 +24,6 @@ SWEEP = "sweep", "mine.py", "--brokers=3", "--loss=10%", "--seeds=1", "--master=
 OTHERS = {
     "crash-durable": "link-down",
     "crash-volatile+stay": "link-down",
-    "join+subscribe+unsubscribe": "client-move",
 }
 
 
@@ -32,6 +31,7 @@ OTHERS = {
     ("kinds", "advice"),
     [
         ("link-flap", "link-down"),
+        ("join+subscribe+unsubscribe", "client-move"),
         *(pytest.param(*row, marks=pytest.mark.slow) for row in OTHERS.items()),
     ],
 )

@@ -163,6 +163,22 @@ def test_a_filter_that_is_taken_again_makes_an_event_welcome():
     assert "no-phantom" not in on_its_way.step(subscribe).settle().violated
 
 
+def test_taking_another_filter_makes_no_barred_event_welcome():
+    moves = UNSUBSCRIBE, PUBLISH, {**SUBSCRIBE, "filter": "f1"}
+    first = start(scenario(*moves, filters=["f2"]), protocol=CLINGING)
+    rested = first.step(first.enabled[0]).settle()
+    on_its_way = rested.step(rested.enabled[0], "deliver(p1, b1)")
+    (subscribe,) = (step for step in on_its_way.enabled if step.is_move)
+    assert "no-phantom" in on_its_way.step(subscribe).settle().violated
+
+
+def test_a_move_that_can_never_happen_is_disabled_at_a_rest_too():
+    line = {"leaders": ["b1"], "links": [["b1", "b2"], ["b2", "b3"]]}
+    model = scenario(SUBSCRIBE, {**CUT, "link": ["b1", "b3"]}, network=line)
+    first = start(model, protocol=REPAIR)
+    assert not first.step(first.enabled[0]).settle().enabled
+
+
 @pytest.mark.parametrize("name", ["client-then-broker", "free-cut-and-merge", "crash-durable"])
 def test_recording_every_rest_adds_nothing_where_it_is_skipped(name, monkeypatch):
     assert not build.may_learn_at_rest(load(name).new_layout())

@@ -1,7 +1,12 @@
 """A scenario's `lossy` names kinds of message, and applies to the frames that carry them."""
 
+from dataclasses import dataclass
+
 from roamcheck import check, load, start, variant
+from roamcheck.spec.messages import EventId, Pub
 from roamcheck.spec.repaired import frames
+from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
 
 
 def test_a_frame_is_lost_like_the_message_in_it():
@@ -9,6 +14,27 @@ def test_a_frame_is_lost_like_the_message_in_it():
     reading = {"acknowledged-links": "on"}
     first = start("loss-silent-event", protocol="mft-pubsub-r", reading=reading)
     assert "lose" in {step.action for step in first.step(first.enabled[0]).enabled}
+
+
+@dataclass(frozen=True)
+class Parcel:
+    event: EventId
+
+
+def wrap(i, z, m, rules):
+    return Reaction(i, (Send("b1", Parcel(m.event)),))
+
+
+def ignore(i, z, m, rules):
+    return Reaction(i)
+
+
+def test_a_users_message_with_an_event_is_lost_like_a_pub():
+    handlers = {Pub: wrap, Parcel: ignore}
+    protocol = variant("mft-pubsub", handlers=handlers, returned={Parcel: ignore})
+    first = start("loss-silent-event", protocol=protocol)
+    sent = first.step(first.enabled[0], "deliver(p1, b2)")
+    assert [type(step.message) for step in sent.enabled if step.action == "lose"] == [Parcel]
 
 
 def receive_each_frame_once(line, frame):

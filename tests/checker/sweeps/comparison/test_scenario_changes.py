@@ -103,6 +103,7 @@ def test_the_side_with_fewer_rests_fails_first():
         ("delivery", -3, True),
         ("lossy_delivery", -3, True),
         ("delivery", -1, False),
+        ("delivery", -2, False),
         ("failing", 3, True),
         ("failing", -3, False),
         ("messages", 3, False),

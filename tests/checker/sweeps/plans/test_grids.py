@@ -218,6 +218,11 @@ def test_a_bad_list_is_refused(kind, options):
         plan(**{"brokers": 3} | options, **kind)
 
 
+def test_a_models_workload_refuses_an_unknown_kind_beside_a_known_one():
+    with pytest.raises(UsageError, match="fly"):
+        plan("flood.py", brokers=2, loss=0, kinds=["migrate", "fly"])
+
+
 def test_a_models_workload_claims_no_merges():
     kinds = [["link-down", "merge"], ["link-down"], ["migrate"]]
     listed = workloads("flood.py", brokers=2, loss=0, kinds=kinds)

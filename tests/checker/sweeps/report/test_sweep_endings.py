@@ -179,7 +179,7 @@ def test_an_enumeration_ends_with_its_size_and_each_protocol():
         block = closing(done.stdout).text
         assert f"mft-pubsub fails {failed} of {total} scenarios; mft-pubsub-r passes all" in block
         assert f"all {total} that the solver Z3 lists with 3 brokers" in block
-        assert re.search(r"event not delivered\. Moves.* migrates to", block)
+        assert re.search(r"event not delivered\. Concurrent moves: .* migrates to", block)
         assert "b3-s1" not in block.partition("help:")[0]
 
 

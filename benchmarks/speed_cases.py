@@ -149,6 +149,6 @@ CASES: dict[str, Case | Sampling] = {
         "benchmarks/models/babel.py", "", 181_363, options="--nodes 3 --concurrent-moves 2"
     ),
     "scopes": Case(
-        "--protocol=mft-pubsub-r", "", 1_378_477, options="--brokers 3 --concurrent-moves 2"
+        "--protocol=mft-pubsub-r", "", 4_435_891, options="--brokers 3 --concurrent-moves 2"
     ),
 }

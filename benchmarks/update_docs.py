@@ -44,7 +44,6 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "keywords": transcripts.keyword_table,
     "readings": verdicts.readings_table,
     "verdicts": verdicts.verdict_table,
-    "speed-headlines": speed.headlines,
     "speed-table": speed.published_times,
     "speed-rates": speed.published_rates,
     "speed-cases": speed.case_table,

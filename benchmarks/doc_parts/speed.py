@@ -8,11 +8,6 @@ from speed_cases import CASES, Case, Sampling
 from .tables import Record, load_results, table
 
 MISSING = "–"
-HEADLINES = {  # the README's name for each case
-    "scenario-unreduced": "MFT-PubSub",
-    "raft": "Raft",
-    "mutex": "Lamport's mutex",
-}
 TOOL_NAMES = {
     "roamcheck": "roamcheck",
     "baseline": "baseline",
@@ -156,17 +151,3 @@ def case_table() -> str:
         rows.append([name, f"`{command}`", f"{case.states:,}{reduced}", *peaks])
     memory = [f"{TOOL_NAMES[tool]}, MB" for tool in tools]
     return table(["case", "model and parameters", "states", *memory], rows, 2)
-
-
-def headlines() -> str:
-    """Return the README's table, and its conditions."""
-    stored = published_rows()
-    timed = [("roamcheck", "cpu"), ("spin", "compile"), ("spin", "cpu")]
-    rows = []
-    for name, model in HEADLINES.items():
-        states = median_of(stored[name], "roamcheck", "states")
-        seconds = [f"{median_of(stored[name], *column):.1f}" for column in timed]
-        rows.append([model, f"{states:,.0f}", *seconds])
-    header = ["Model", "States", "roamcheck", "Spin's compilation", "Spin's search"]
-    processors = ", ".join(sorted({stored[name]["processor"] for name in HEADLINES}))
-    return f"{table(header, rows, 1)}\n\nTimes are CPU seconds on an {processors}."

@@ -19,7 +19,10 @@ from roamcheck.spec.readings import REPAIRED
 
 MAX_NAMED = 3
 BETWEEN_PHRASES = re.compile(r"; (?![^()]*\))")  # a semicolon outside parentheses
-READINGS = {"amended": "with our fixes (amended)", "file": "as printed, unless a scenario says otherwise"}
+READINGS = {
+    "amended": "with our fixes (amended)",
+    "file": "as printed, unless a scenario says otherwise",
+}
 
 
 def some_of(names: Sequence[str]) -> str:

@@ -241,7 +241,8 @@ class Environment(Global):
         self.outer = outer = self.holders[0]["_data"]
         self.initial = outer.copy()
         data = OwnVariables(self.initial)
-        data.thread, data.real = get_ident(), getattr(outer, "real", outer)
+        data.thread = get_ident()
+        data.real = getattr(outer, "real", outer)
         for key, value in changed.pop(self.label, ()):
             if value is None:
                 data.pop(key, None)

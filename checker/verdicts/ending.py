@@ -61,12 +61,9 @@ class Citation(NamedTuple):
     source: str
     remark: str = ""  # the outcome of a test, and the values of the operands
 
-
-class BundledCitation(Citation):
-    """A statement of a bundled algorithm. Its source uses a paper's symbols, so it needs `-v`."""
-
-    algorithm: str  # such as "TR19 Algorithm 7"
-    numbers: range  # the lines of the algorithm that the statement implements
+    def reference(self) -> tuple[str, range] | None:
+        """Return a title and line numbers to print instead of the source, unless `-v` is given."""
+        return None
 
 
 class Clue(NamedTuple):

@@ -137,7 +137,8 @@ class Problem:
             self.last_iteration = len(countdowns.states) - 1
             for event in cycle:
                 countdowns.follow(event)
-            begin, end = self.last_iteration, self.last_iteration + len(cycle)
+            begin = self.last_iteration
+            end = begin + len(cycle)
             if ages(begin) == ages(end) and old_tags(begin) == old_tags(end):
                 break
         self.lasting = countdowns.places[begin].keys() & countdowns.places[end].keys()

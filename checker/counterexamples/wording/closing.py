@@ -11,7 +11,7 @@ from math import ceil
 
 from roamcheck.checker.support.facts import Coverage, Fact, as_fact
 from roamcheck.checker.support.text import escape_controls, format_ranges, text_width, wrap_words
-from roamcheck.checker.verdicts.ending import BundledCitation, Clue, Command, Ending, Word
+from roamcheck.checker.verdicts.ending import Citation, Clue, Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
 Paint = Callable[[str, str], str]  # styles a text, given the name of a style of the library `rich`
@@ -138,15 +138,13 @@ def clue_lines(
     """Yield the lines of the clues, which are notes on how a counterexample came about.
 
     Each clue is printed beside its step's label, above the source lines that it cites. Without
-    `is_verbose`, the lines of bundled algorithms are only named.
+    `is_verbose`, a line that has a `reference` is only named.
     """
     margin = LABEL_WIDTH + 3
     shown = set()
     for clue in clues:
-        named = [
-            each for each in clue.lines if isinstance(each, BundledCitation) and not is_verbose
-        ]
-        sentence = f"{clue.text} ({algorithm_lines(named)})" if named else clue.text
+        named = [each for each in clue.lines if each.reference() and not is_verbose]
+        sentence = f"{clue.text} ({format_references(named)})" if named else clue.text
         rows = wrap_words(escape_controls(sentence), width - margin, "")
         for line in (each for each in clue.lines if each not in named):
             texts = [f"{line.place}: {line.source}"]
@@ -159,11 +157,11 @@ def clue_lines(
         yield from (" " * margin + row for row in rows[1:])
 
 
-def algorithm_lines(citations: Iterable[BundledCitation]) -> str:
+def format_references(citations: Iterable[Citation]) -> str:
     """Return a text such as "TR19 Algorithm 7, lines 48, 52"."""
     numbers: dict[str, set[int]] = {}
-    for each in citations:
-        numbers.setdefault(each.algorithm, set()).update(each.numbers)
+    for title, lines in filter(None, (each.reference() for each in citations)):
+        numbers.setdefault(title, set()).update(lines)
     return "; ".join(
         f"{name}, {'lines' if len(own) > 1 else 'line'} {format_ranges(tuple(sorted(own)))}"
         for name, own in numbers.items()

@@ -14,7 +14,7 @@ from roamcheck import Inject, LinkDown, Network, Node, Program, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.page import detail_markup
 from roamcheck.checker.counterexamples.clues import finder
-from roamcheck.checker.counterexamples.wording.closing import algorithm_lines, closing_text
+from roamcheck.checker.counterexamples.wording.closing import closing_text, format_references
 from roamcheck.checker.papers.presenter.clues import ScenarioInvestigation
 from roamcheck.checker.papers.presenter.trace import config_of
 from roamcheck.spec.algorithms import alg5_migrate, returns
@@ -450,7 +450,7 @@ def test_a_statement_without_a_tag_is_named_by_its_function_or_its_caller():
     case = ScenarioInvestigation(trace, config_of(trace))
     ran = [s for k in (10, 15) for s in case.record(k, "b2").statements]
     untagged = {c.source: c for c in map(case.cite, ran) if ".py:" in c.place}
-    assert algorithm_lines([untagged["return Reaction(i, tuple(sends))"]]) == (
+    assert format_references([untagged["return Reaction(i, tuple(sends))"]]) == (
         "TR19 Algorithm 1, lines 20–21"
     )
     assert all(each.algorithm.startswith("TR19 Algorithm") for each in untagged.values())

@@ -104,12 +104,12 @@ def test_the_cells_of_a_measurement_equal_their_own_sweeps():
     alone = json.loads(sweep(f"{MEASURE} --brokers=5 --moves=4 --json=-", "own").stdout)["cells"]
     assert rows_of("own").items() <= grid.items()
     assert [cell for cell in cells if cell["workload"] == alone[0]["workload"]] == alone
-    for cell in cells:
-        if cell["workload"]["moves"] == "0" and not cell["loss"]:
-            assert cell["control_messages"]["median"] == 0
-            if cell["is_model"]:  # each of five events crosses each link once
-                links = int(cell["workload"]["brokers"]) - 1 + 2
-                assert cell["event_messages"]["median"] == 5 * links
+    calm = [cell for cell in cells if cell["workload"]["moves"] == "0" and not cell["loss"]]
+    flooded = [cell for cell in calm if cell["is_model"]]
+    assert len(flooded) == 2
+    for cell in flooded:  # each of five events crosses each link once, and nothing else is sent
+        links = int(cell["workload"]["brokers"]) - 1 + 2
+        assert cell["messages"]["median"] == 5 * links
 
 
 def test_a_cell_of_a_protocol_has_the_rows_of_its_own_measurement():

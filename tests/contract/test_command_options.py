@@ -131,7 +131,9 @@ FORMS = [
             SESSION: "master conf",
             "roamcheck.app.cli.commands.sweeps.report.run_queries": "accept",
         },
-        needs={"--master local[2]": "master conf"},
+        # With local[N], the folder is read without Spark. The session is intercepted, not started.
+        needs={"--master local-cluster[1,1,1024]": "master conf"},
+        values="--master local-cluster[2,1,1024]",
     ),
     Form("replay TRACE", refused="model protocol set", values="--model NETWORK"),
     Form(

@@ -79,6 +79,16 @@ def test_names_bound_during_a_step_are_the_real_ones(during_a_step):
     assert {type(module) for module in modules} == {type(sys)}
 
 
+@pytest.mark.newest_python
+def test_code_that_has_run_often_gets_the_real_names_too(during_a_step):
+    def look_up():
+        return socket.socket, socket.socketpair, asyncio.Task, time.monotonic
+
+    for _ in range(1_000):  # the interpreter then specializes the lookups
+        before = look_up()
+    assert during_a_step(look_up) == before
+
+
 def test_sockets_connect_and_keep_their_class(during_a_step):
     def talk():
         class Derived(socket.socket):

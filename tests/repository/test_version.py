@@ -23,9 +23,18 @@ def test_the_changelog_has_this_version() -> None:
     assert re.search(rf"^## \[{re.escape(roamcheck.__version__)}\]", changelog, re.MULTILINE)
 
 
-def test_the_spark_extra_includes_the_sweeps_extra() -> None:
+def test_the_spark_extra_suffices_for_an_enumerated_sweep() -> None:
     extras = PYPROJECT["project"]["optional-dependencies"]
-    assert set(extras["sweeps"]) < set(extras["spark"])
+    assert {*extras["guides"], *extras["sweeps"]} < set(extras["spark"])
+
+
+def test_the_source_imports_every_required_dependency() -> None:
+    """A tool of our own tests, such as a plugin of pytest, must not reach users' environments."""
+    files = source_files(*FOLDERS.keys() - {"examples"})
+    source = "\n".join(path.read_text(encoding="utf-8") for _, path in files)
+    imported = set(re.findall(r"(?m)^ *(?:from|import) (\w+)", source))
+    required = {re.match(r"[\w-]+", each)[0] for each in PYPROJECT["project"]["dependencies"]}
+    assert required - imported == set()
 
 
 def test_every_source_folder_is_a_package() -> None:

@@ -15,7 +15,7 @@ from .support.quoting import printable
 class Effect(Enum):
     """What a warning does in strict mode."""
 
-    INFORMS = auto()  # fails nothing: it is about speed, or about a result that has failed anyway
+    INFORMS = auto()  # fails nothing: it is about speed, a stated bound, or a failed result
     # Fails only a hunt (runs on random networks). `check` still passes, as it always has.
     FAILS_HUNTS = auto()
     FAILS_SUBJECT = auto()  # fails only the property that the warning is about
@@ -79,7 +79,7 @@ class Code(StrEnum):
     UNREQUESTED_PROPERTY = "unrequested-property", Effect.FAILS
     UNSUPPORTED_PROPERTY = "unsupported-property", Effect.FAILS
     FALSE_IN_CYCLE = "false-in-cycle", Effect.FAILS
-    EXCLUDED_RUN = "excluded-run", Effect.FAILS_HUNTS
+    EXCLUDED_RUN = "excluded-run", Effect.INFORMS
 
     # Links, moves and faults
     UNUSED_MOVE = "unused-move", Effect.FAILS

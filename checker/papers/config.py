@@ -9,7 +9,7 @@ Options override the scenario file, which overrides the defaults.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -21,6 +21,7 @@ from roamcheck.model.papers.build import build
 from roamcheck.model.papers.layout import ScenarioLayout, effective_assumptions
 from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Assumptions, Scenario, ScenarioMove
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import (
@@ -79,6 +80,13 @@ class ScenarioConfig:
     def not_applicable(self, name: str) -> str | None:
         """Return why property `name` is not defined for the protocol, or None if it is."""
         return not_applicable(PROPERTIES[name], self.definition) if name in PROPERTIES else None
+
+    def unsupported(self, selected: Iterable[str]) -> Iterator[CodedWarning]:
+        """Yield a warning for each property, of those requested by name, that does not apply."""
+        for name in selected:
+            if why := self.not_applicable(name):
+                text = f"{name} was requested, but is not judged, since {why}; leave it out"
+                yield CodedWarning(Code.UNSUPPORTED_PROPERTY, text, name)
 
     def layout(self, algorithms: Mapping[str, ModuleType] | None = None) -> ScenarioLayout:
         """Return the nodes and state layout. `algorithms` substitutes mutated or traced modules."""

@@ -45,7 +45,6 @@ REMEDIES = {
     Code.UNSTABLE_PROPERTY: "set a latency, or keep the property true after a timeout",
     Code.FALSE_IN_CYCLE: "list the property in eventually_always",
     Code.BEYOND_BOUND: "fix that failure",
-    Code.EXCLUDED_RUN: "fix the exception, or widen the bounds",
     Code.UNUSED_ENTRY: "correct or remove the entry",
     Code.REPEATED_OPTION: "give the option once",
     Code.MAY_RAISE: "test for that case in the handler, and return",

@@ -206,8 +206,8 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
         return len(run.setup.parents)
 
     def warnings(self) -> list[CodedWarning]:
-        guards = self.hunter.guards
-        return [] if guards is None else [*guards.warnings()]
+        hunt, guards = self.hunter.hunt, self.hunter.guards
+        return [*hunt.config.unsupported(hunt.selected), *(guards.warnings() if guards else ())]
 
     def shrink(self, run: BrokerRun) -> BrokerRun:
         """Return a smaller run with the same failure.

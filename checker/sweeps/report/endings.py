@@ -79,7 +79,7 @@ def checks_ending(verdict: SweepVerdict) -> Ending:
     configurations = verdict.configurations.values()
     counts = Counter(each.outcome for each in configurations)
     word = Word.of(verdict.lenient_code, has_failed=counts["violated"] > 0)
-    if word is Word.PASSED and not counts["holds"]:
+    if word is Word.PASSED and not (counts["holds"] and verdict.passes_warnings_aside):
         word = Word.UNDECIDED
     return Ending(
         word,
@@ -149,7 +149,9 @@ def cause_of(verdict: SweepVerdict) -> str:
         title = title_of(verdict.configurations[number]) or verdict.asked.get("network")
         return f"{name} is {what} ({title})"
     failing = [title_of(c) for c in verdict.configurations.values() if c.outcome == "violated"]
-    return f"a required property can be violated ({some_of(failing)})" if any(failing) else ""
+    if any(failing):
+        return f"a required property can be violated ({some_of(failing)})"
+    return f"nothing was checked for {some_of(verdict.unchecked)}" if verdict.unchecked else ""
 
 
 def title_of(configuration: Configuration) -> str:

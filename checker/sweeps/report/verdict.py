@@ -31,6 +31,7 @@ from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.spec.protocols import PROTOCOLS
 
 from .migration import reporting_damage, sweep_manifest
 from .overview import FAILING, SETTINGS
@@ -134,9 +135,24 @@ class SweepVerdict:
             codes.add(ExitCode.UNDECIDED)
         return worst(codes)
 
+    @cached_property
+    def unchecked(self) -> list[str]:
+        """The protocols to which no scenario or property applies, so that a strict sweep must not pass.
+
+        `--protocol all` asks for whichever protocols apply, so one of them is enough.
+        """
+        skipped, checked = set[str](), set[str]()
+        for each in self.configurations.values():
+            protocol = each.exploration.get("protocol") or "the protocol"
+            (skipped if each.outcome == "not-applicable" else checked).add(protocol)
+        if checked and "all" in self.asked.get("protocols", ()):
+            skipped -= PROTOCOLS.keys()
+        return [] if self.unfinished else sorted(skipped - checked)
+
     @property
     def exit_code(self) -> ExitCode:
-        return self.gate.exit_code(self.lenient_code, self.doubts)
+        code = self.gate.exit_code(self.lenient_code, self.doubts)
+        return worst([code, ExitCode.UNDECIDED]) if self.gate.is_strict and self.unchecked else code
 
     @property
     def passes_strict(self) -> bool:
@@ -174,6 +190,7 @@ class SweepVerdict:
             if number not in self.passing
         )
         reasons = [f"{noun} in {plural(n, 'configuration')}" for noun, n in counts.items()]
+        reasons += (f"nothing was checked for {name}" for name in self.unchecked)
         if self.unfinished:
             reasons.append(f"{self.unfinished}, so continue with --resume")
         return reasons
@@ -187,7 +204,7 @@ class SweepVerdict:
 
     @property
     def passes_warnings_aside(self) -> bool:
-        return self.lenient_code is ExitCode.HOLDS
+        return self.lenient_code is ExitCode.HOLDS and not (self.gate.is_strict and self.unchecked)
 
     def to_json(self) -> Row:
         return {

@@ -49,7 +49,7 @@ def layouts(draw, brokers="2-4", subscribers=2):
     return Layout(links, draw(broker), tuple(homes))
 
 
-def scenario(layout, kinds, times=99, events=EVENTS):
+def scenario(layout, kinds, times=99, events=EVENTS, source="p1"):
     """Return a scenario in which each of these kinds of move can happen so many times."""
     budgets = {budget: times for kind in kinds for budget in MOVES[kind][0]}
     return {
@@ -60,7 +60,7 @@ def scenario(layout, kinds, times=99, events=EVENTS):
         },
         "publishers": {"p1": {"at": layout.publisher}},
         "events": {
-            e: {"from": "p1", "attributes": dict.fromkeys(sorted(TOPICS[e]), 1)} for e in events
+            e: {"from": source, "attributes": dict.fromkeys(sorted(TOPICS[e]), 1)} for e in events
         },
         "start": {"subscriptions": "settled"},
         "free": budgets | {"publish": len(events)},
@@ -69,8 +69,10 @@ def scenario(layout, kinds, times=99, events=EVENTS):
 
 
 @cache  # a state is immutable, so runs can share their first
-def first_state(layout, kinds, events=tuple(EVENTS), readings=(), links="queued", **options):
-    target = scenario(layout, kinds, events=events)
+def first_state(
+    layout, kinds, events=tuple(EVENTS), readings=(), links="queued", source="p1", **options
+):
+    target = scenario(layout, kinds, events=events, source=source)
     return start(target, reading=dict(readings), assumptions={"client-links": links}, **options)
 
 

@@ -15,6 +15,10 @@ class Run(NamedTuple):
     A subscriber that is attached while the network rests may rely on every connected broker to know
     its filters, whatever their tables say later. If all brokers are connected, it may also rely on
     them to have forgotten its other filters.
+
+    A broker answers for an event once it has taken the event off the link, since it acknowledges
+    the event then, whether or not it routes it. Only the events of p1 are owed. An event that a
+    subscriber publishes can be barred, even to that subscriber.
     """
 
     state: State
@@ -32,10 +36,11 @@ class Run(NamedTuple):
         return run
 
     def settle(self, seed=None):
-        """Come to rest. The publisher goes first, since `State.settle` would hide its steps."""
+        """Come to rest. Publishers go first, since `State.settle` would hide their steps."""
         run = self
-        while unaccepted(run.state) - run.accepted:
-            run = run.step(f"deliver(p1, {run.state.nodes['p1'].broker})")
+        for name in ("p1", *self.state.subscribers):
+            while unaccepted(run.state, name) - run.accepted:
+                run = run.step(f"deliver({name}, {run.state.nodes[name].broker})")
         return run._replace(state=run.state.settle(limit=300, seed=seed))
 
     def rested(self):
@@ -66,22 +71,28 @@ class Run(NamedTuple):
 
     def with_new_events(self, before):
         """Decide who must and who must not get the event that a broker has just accepted."""
-        new = {*self.state.nodes["p1"].published} - unaccepted(self.state) - self.accepted
+        sources = publishers(self.state)
+        new = {e for e, p in sources.items() if e not in unaccepted(self.state, p)} - self.accepted
         owed, barred = self.owed, self.barred
         for e in new:
             due = self.known | entries(before)  # an entry is a promise too, even without a rest
             for name, subscriber in self.state.subscribers.items():
                 matching = {(name, f) for f in TOPICS[e] & {*subscriber.asked}}
-                if any(f in subscriber.wants for _, f in matching & due):
+                if sources[e] == "p1" and any(f in subscriber.wants for _, f in matching & due):
                     owed |= {(name, e)}
                 elif matching and matching <= self.gone:
                     barred |= {(name, e)}
         return self._replace(accepted=self.accepted | new, owed=owed, barred=barred)
 
 
-def unaccepted(state):
-    """Return the events on the publisher's link, where a frame may wrap them."""
-    messages = [getattr(m, "message", m) for sender, _, m in state.in_flight if sender == "p1"]
+def publishers(state):
+    """Map each published event to the client that published it."""
+    return {e: name for name in ("p1", *state.subscribers) for e in state.nodes[name].published}
+
+
+def unaccepted(state, client):
+    """Return the events on a client's link to its broker, where a frame may wrap them."""
+    messages = [getattr(m, "message", m) for sender, _, m in state.in_flight if sender == client]
     return {m.event for m in messages if hasattr(m, "event")}
 
 
@@ -93,7 +104,7 @@ def entries(state):
 def faults(run):
     """Return the names of what is wrong in the run's present state."""
     state = run.state
-    graph, brokers, published = state.graph, state.brokers, state.nodes["p1"].published
+    graph, brokers, published = state.graph, state.brokers, publishers(state)
     found = set() if nx.is_forest(graph) else {"cycle of links"}
     for name, subscriber in state.subscribers.items():
         if len(set(subscriber.received)) < len(subscriber.received):

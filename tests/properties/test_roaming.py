@@ -17,7 +17,10 @@ from hypothesis.stateful import (
 )
 
 from roamcheck import variant
+from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired import mftr_alg2_events as events
+from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
 from roamcheck.strategies import scenarios
 
 from . import oracle
@@ -202,6 +205,44 @@ def test_roamcheck_agrees_with_the_oracle_about_faulty_protocols(fault, options)
     settings = examples(8, stateful_step_count=10)
     run_state_machine_as_test(lambda: Compared(seen, **options), settings=settings)
     assert fault in seen
+
+
+def echoes(i, z, m, rules):
+    """Send each event of a subscriber back to it, whatever its filters are."""
+    i, sends = events.on_pub_of_publisher(i, z, m, rules)
+    return Reaction(i, (*sends, Send(z, m)))
+
+
+ECHOES = variant("mft-pubsub-r", replace={events.on_pub_of_publisher: echoes})
+
+
+@pytest.mark.parametrize("protocol", [REPAIRED, ECHOES], ids=["repaired", "echoes"])
+@examples(5)
+@given(layout=layouts())
+def test_own_events_stop_after_unsubscribing(protocol, layout):
+    first = first_state(layout, ("change_filter",), source="s1", protocol=protocol)
+    run = toggled(oracle.Run(first), "heat").settle().step("publish(s1, e1)").settle()
+    assert oracle.faults(run) == ({"unwanted event"} if protocol is ECHOES else set())
+    assert ("no-phantom" in run.state.violated) == (protocol is ECHOES)
+
+
+def discards_events(line, frame):
+    """Acknowledge every frame, but pass on no event."""
+    receipt = frames.receive(line, frame)
+    return receipt._replace(message=None) if hasattr(frame.message, "event") else receipt
+
+
+DEAF = variant("mft-pubsub-r", replace={frames.receive: discards_events})
+
+
+@pytest.mark.parametrize("protocol", [REPAIRED, DEAF], ids=["repaired", "deaf"])
+@examples(5)
+@given(layout=layouts())
+def test_an_acknowledged_event_arrives(protocol, layout):
+    first = first_state(layout, (), readings=(("acknowledged-links", "on"),), protocol=protocol)
+    run = oracle.Run(first).step("publish(p1, e1)").settle()
+    assert oracle.eventual_faults(run) == ({"lost event"} if protocol is DEAF else set())
+    assert ("delivered" in run.state.violated) == (protocol is DEAF)
 
 
 @examples(15)

@@ -27,7 +27,8 @@ def test_event_is_sent_and_owed_to_every_matching_subscriber_but_its_publisher()
     clients = ("s1", "s2")
     state = Broker("b1", (), clients, (), tuple(Entry("f1", s, s) for s in clients))
     node = BrokerNode(state, family("phoenix", {"e1": frozenset({"f1"})}, clients))
-    notes = [Note("s2", Owed("e1")), Note("s2", Published("e1", "b1"))]
+    notes = [Note("s2", Owed("e1"))]
+    notes += [Note("s1", Published("e1", None)), Note("s2", Published("e1", "b1"))]
     assert node.receive("s1", Pub("e1"))[1] == [*notes, ("s2", Pub("e1"))]
 
 

@@ -1,0 +1,105 @@
+"""An event is owed once its publisher has the broker's acknowledgement."""
+
+from dataclasses import replace
+
+import pytest
+
+from roamcheck import check, hunt, start, variant
+from roamcheck.spec.messages import Ack, Pub
+from roamcheck.spec.repaired import frames, mftr_alg1_turns
+
+FRAMED = {"reading": {"acknowledged-links": "on"}}
+FIRST = {"do": "publish", "event": "e1"}
+SECOND = {"do": "publish", "event": "e2"}
+SUBSCRIBE = {"do": "subscribe", "subscriber": "s1", "filter": "f1"}
+UNSUBSCRIBE = {**SUBSCRIBE, "do": "unsubscribe"}
+
+
+def scenario(*moves, source="p1", filters=("f1",), **tables):
+    """Return a scenario with one broker, in which the moves happen in this order."""
+    listed = [
+        {**move, "id": f"m{k}", "after": [f"m{k - 1}"] if k else []} for k, move in enumerate(moves)
+    ]
+    return {
+        "network": {"brokers": ["b1"], "leaders": ["b1"]},
+        "filters": {"f1": {"f1": 1}},
+        "subscribers": {"s1": {"at": "b1", "filters": list(filters)}, "s2": {"at": "b1"}},
+        "publishers": {"p1": {"at": "b1"}},
+        "events": {e: {"from": source, "attributes": {"f1": 1}} for e in ("e1", "e2")},
+        "start": {"subscriptions": "settled"},
+        "moves": listed,
+        **tables,
+    }
+
+
+def marked(e, y, targets):
+    """Mark what brokers forward, so that only a client's own PUB is unmarked."""
+    message = mftr_alg1_turns.pub(e, y, targets)
+    return replace(message, sent_for=(y,)) if isinstance(message, Pub) else message
+
+
+def is_upload(frame):
+    return isinstance(frame.message, Pub) and not frame.message.sent_for
+
+
+def discards(line, frame):
+    receipt = frames.receive(line, frame)
+    return receipt._replace(message=None) if is_upload(frame) else receipt
+
+
+def skips_gaps(line, frame):
+    """Accept an upload that has overtaken a lost one, and so acknowledge both."""
+    if is_upload(frame) and frame.number > line.expected:
+        line = replace(line, expected=frame.number)
+    return frames.receive(line, frame)
+
+
+def acknowledges_late(line, frame):
+    """Handle each upload at once, but acknowledge it only when the next one arrives."""
+    receipt = frames.receive(line, frame)
+    return receipt._replace(ack=Ack(line.expected)) if is_upload(frame) else receipt
+
+
+def receiving(receive):
+    return variant("mft-pubsub-r", replace={frames.receive: receive, mftr_alg1_turns.pub: marked})
+
+
+@pytest.mark.parametrize("source", ["p1", "s2"])
+def test_a_discarded_event_is_missed(source, engine):
+    model = scenario(FIRST, source=source)
+    assert check(model, protocol=receiving(discards), engine=engine, **FRAMED)["delivered"].failed
+    assert check(model, protocol="mft-pubsub-r", engine=engine, **FRAMED).ok
+
+
+def test_the_debt_begins_with_the_acknowledgement():
+    state = start(scenario(FIRST), protocol=receiving(discards), **FRAMED)
+    state = state.step("publish(p1, e1, m0)").step("deliver(p1, b1)")
+    assert state.nodes["s1"].owed_since_rest == ()
+    assert state.step("deliver(b1, p1)").nodes["s1"].owed_since_rest == ("e1",)
+
+
+def test_a_subscriber_is_not_owed_its_own_acknowledged_event():
+    result = check(scenario(FIRST, source="s1"), protocol=receiving(discards), **FRAMED)
+    assert not result["delivered"].failed
+
+
+def test_an_acknowledged_event_that_never_reached_the_broker_is_missed():
+    model = scenario(FIRST, SECOND, free={"losses": 1}, assume={"radio": "silent"})
+    assert check(model, protocol=receiving(skips_gaps), **FRAMED)["delivered"].failed
+    assert check(model, protocol="mft-pubsub-r", **FRAMED).ok
+
+
+@pytest.mark.parametrize(("change", "filters"), [(SUBSCRIBE, ()), (UNSUBSCRIBE, ("f1",))])
+def test_a_late_acknowledgement_does_not_judge_an_event_by_newer_filters(change, filters):
+    model = scenario(FIRST, change, SECOND, filters=filters)
+    assert check(model, protocol=receiving(acknowledges_late), **FRAMED).ok
+
+
+def test_a_scope_finds_a_discarded_event():
+    options = {"brokers": 1, "concurrent_moves": 1, "properties": ["delivered"], **FRAMED}
+    assert check(protocol=receiving(discards), **options)["delivered"].failed
+
+
+def test_a_hunt_finds_a_discarded_event():
+    options = {"brokers": 3, "examples": 5, "properties": ["delivered"], **FRAMED}
+    assert hunt(protocol=receiving(discards), **options)["delivered"].failed

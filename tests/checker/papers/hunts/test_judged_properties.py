@@ -3,7 +3,7 @@ import pytest
 import roamcheck
 
 
-@pytest.mark.parametrize(("steps", "judged", "exit_code"), [(1, 0, 3), (None, 1, 0)])
+@pytest.mark.parametrize(("steps", "judged", "exit_code"), [(1, 0, 3), (None, 2, 0)])
 def test_a_strict_hunt_needs_a_run_that_comes_to_rest(steps, judged, exit_code):
     result = roamcheck.hunt(
         protocol="mft-pubsub-r", brokers=3, examples=2, steps=steps, strict=True

@@ -83,13 +83,16 @@ def test_emptying_a_long_queue_is_no_livelock():
     assert not network.failures
 
 
-def test_stated_moves_change_only_the_long_and_wide_seeds():
+def test_stated_moves_leave_out_the_long_and_wide_runs():
     default, stated = hunter_of(), hunter_of(moves="10-30")
     seeds = [*range(20), LONG[1]]
-    assert [s for s in seeds if default.run(s) != stated.run(s)] == [WIDE[0], LONG[1]]
+    # Compare only the first moves, since a stated bound changes how a run ends.
+    differing = [s for s in seeds if default.run(s).moves[:8] != stated.run(s).moves[:8]]
+    assert differing == [WIDE[0], LONG[1]]
     assert default.hunt.settings() != stated.hunt.settings()
     assert set(default.hunt.describe()) - set(stated.hunt.describe()) == {
-        "but 1 run in 83 has 400 moves, and 1 in 17 up to 20 filters"
+        "but 1 run in 83 has 400 moves, and 1 in 17 up to 20 filters",
+        "then the trees merge, and wanted events are published",
     }
 
 

@@ -146,7 +146,7 @@ def test_the_cells_of_a_hunt_equal_their_own_sweeps_and_count_their_moves():
 
 def test_a_shrunk_row_lists_the_moves_of_its_scenario():
     """The printed protocol has a routing loop after a merge."""
-    sweep("--brokers=3 --moves=6 --kinds=link-down,merge --seeds=1")
+    sweep("--brokers=3 --moves=7 --kinds=link-down,merge --seeds=1")
     shrunk = [row for row in rows_of("d").values() if row["seed"] is None]
     assert shrunk
     for row in shrunk:

@@ -8,7 +8,7 @@ from support.sweeps import stable_rows
 
 
 def swept(options, folder):
-    options += " --protocol=mft-pubsub --brokers=3 --moves=6 --master=none --workers=1"
+    options += " --protocol=mft-pubsub --brokers=3 --moves=7 --master=none --workers=1"
     roamcheck("sweep", *options.split(), f"--out={folder}")
     return stable_rows(folder)
 

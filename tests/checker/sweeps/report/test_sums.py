@@ -143,7 +143,7 @@ def test_delivery():
     ("command", "unit", "seeds"),
     [
         ("--brokers=3-4 --moves=6", "brokers", 16),
-        ("--brokers=3 --moves=6 --protocol=unchanged.py --regressions", "brokers", 16),
+        ("--brokers=3 --moves=7 --protocol=unchanged.py --regressions", "brokers", 16),
         ("low.py --nodes=2-3 --strategy=swarm --steps=20", "nodes", 7),
     ],
 )

@@ -34,6 +34,9 @@ class ModelSystem(NetworkSystem):
     def heading(self) -> list[str]:
         return [self.name]
 
+    def declared_name(self, name: str) -> str:
+        return str(name)  # a hand-written model has no property functions to compare with
+
     def is_required(self, name: str) -> bool:
         return all(prop.required for prop in self.model.properties if prop.name == name)
 

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 from warnings import warn
 
 import pytest
 
-from roamcheck.checker.core.results.result import PropertyName, is_hypothesis_example
+from roamcheck.checker.core.property_names import PropertyName
+from roamcheck.checker.core.results.result import is_hypothesis_example
 from roamcheck.checker.loader import Target
 from roamcheck.checker.questions.entries import FIXTURE
 from roamcheck.model.interface import Model
@@ -21,6 +23,7 @@ from .running import RUNNING
 
 KEYWORDS = ("scenario", *FIXTURE.options())
 EXPECTATIONS = ("holds", "violated", "within")
+CLAIMS = (*EXPECTATIONS, "properties")  # the keywords that say what a marker asserts
 PROPERTY_KEYWORDS = ("always", "when_quiescent")  # of both `variant` and `Network`
 
 
@@ -70,9 +73,24 @@ class Checker:
                 network. The time limit `seconds` applies to loading and to checking separately.
         """
         require_keywords(self._item, "roamcheck(…)", options, KEYWORDS)
-        options = marker_options(self._item) | options
+        checks = marked_checks(self._item) or [{}]
+        options = checks[0] | options
         if scenario is not None:
             options["scenario"] = scenario
+        # Find the marked check that the test takes over if it uses this model. There may be none.
+        model = options.get("scenario")
+        taken = [i for i, check in enumerate(checks) if check.get("scenario", model) == model][:1]
+        running = self._item.config.stash.get(RUNNING, None)
+        used = running.used_checks if running else set()
+        assertions = self._assertions(options, partial(used.update, taken))
+        self._expect_use(assertions)
+        return assertions
+
+    network = __call__
+
+    def _assertions(
+        self, options: Mapping[str, Any], on_use: Callable[[], None] = lambda: None
+    ) -> ModelAssertions:
         asked = {name: value for name, value in options.items() if name not in EXPECTATIONS}
         graph = asked.get("graph")
         if isinstance(graph, str | os.PathLike) and (self._item.path.parent / graph).is_file():
@@ -80,11 +98,7 @@ class Checker:
         if isinstance(protocol := asked.get("protocol"), str | os.PathLike):
             asked["protocol"] = str(self._locate(protocol))
         target = partial(self._locate, asked.pop("scenario", None))
-        assertions = ModelAssertions(self._item, target, asked)
-        self._expect_use(assertions)
-        return assertions
-
-    network = __call__
+        return ModelAssertions(self._item, target, asked, on_use)
 
     def _locate(self, target: Target | None) -> Target | None:
         if isinstance(target, str | os.PathLike):  # a file beside the test comes first
@@ -139,20 +153,53 @@ def require_keywords(
     fail(item, f"{caller} takes no {', '.join(unknown)}; {advice}")
 
 
-def marker_options(item: pytest.Item) -> dict[str, Any]:
-    """Return the keywords of the test's markers; the closest marker wins."""
-    options: dict[str, Any] = {}
-    # Markers come closest first, so the options collected so far override each later marker.
-    for marker in item.iter_markers("roamcheck"):
-        if len(marker.args) > 1 or (marker.args and "scenario" in marker.kwargs):
+class Marker(NamedTuple):
+    """The keywords of one `@pytest.mark.roamcheck`, and the test, class or module that it marks."""
+
+    node: object
+    options: dict[str, Any]
+
+    @property
+    def names_model(self) -> bool:
+        return "scenario" in self.options or {"protocol", "brokers"} <= self.options.keys()
+
+    def rivals(self, outer: Marker) -> bool:
+        """Return whether merging this marker with a later one would drop a check of `outer`.
+
+        A class's or module's other keywords are only defaults, which a closer marker may override.
+        """
+        shared = self.options.keys() & outer.options.keys()
+        if self.node is outer.node:
+            return bool(shared)
+        return outer.names_model and (self.names_model or not shared.isdisjoint(CLAIMS))
+
+
+def marked_checks(item: pytest.Item) -> list[dict[str, Any]]:
+    """Return the keywords of each check that the test's markers ask for, the closest first.
+
+    Markers are merged, and the closest wins. But a marker that has a closer rival gets a check of
+    its own. Rivals never share their `CLAIMS`, but one may supply the other's missing keywords.
+    """
+    markers = []
+    for node, mark in item.iter_markers_with_node("roamcheck"):
+        if len(mark.args) > 1 or (mark.args and "scenario" in mark.kwargs):
             fail(item, "@pytest.mark.roamcheck takes one model; pass other arguments by keyword")
-        options = {
-            **marker.kwargs,
-            **({"scenario": marker.args[0]} if marker.args else {}),
-            **options,
-        }
-    require_keywords(item, "@pytest.mark.roamcheck", options, (*KEYWORDS, *EXPECTATIONS))
-    return options
+        require_keywords(item, "@pytest.mark.roamcheck", mark.kwargs, (*KEYWORDS, *EXPECTATIONS))
+        model = {"scenario": mark.args[0]} if mark.args else {}
+        markers.append(Marker(node, {**mark.kwargs, **model}))
+    checks = []
+    for index, own in enumerate(markers):
+        if index and not any(closer.rivals(own) for closer in markers[:index]):
+            continue
+        options: dict[str, Any] = {}
+        defaults: dict[str, Any] = {}
+        for position, other in enumerate(markers):
+            if other is own or not (other.rivals(own) if position < index else own.rivals(other)):
+                options = other.options | options
+            elif not own.names_model or (position > index and other.node is not own.node):
+                defaults = {k: v for k, v in other.options.items() if k not in CLAIMS} | defaults
+        checks.append(defaults | options)
+    return checks
 
 
 def marker_assertions(item: pytest.Item) -> ModelAssertions:
@@ -162,35 +209,39 @@ def marker_assertions(item: pytest.Item) -> ModelAssertions:
     return Checker(item)()
 
 
-def check_marker(item: pytest.Item) -> None:
-    """Assert the `holds` and `violated` of the test's `roamcheck` marker.
+@contextmanager
+def checking_markers(item: pytest.Item, fixtures: Set[str]) -> Iterator[None]:
+    """Assert the `holds` and `violated` of each marker, before the test's body runs.
 
-    With neither, assert that the required or selected properties hold, unless the test uses one of
-    our fixtures.
+    With neither, assert that the required or selected properties hold. If the test has one of our
+    `fixtures`, do that after its body, and only if the test has not used the marked model.
     """
-    options = marker_options(item)
-    assertions = marker_assertions(item)
-    holds, violated, within = map(options.get, EXPECTATIONS)
-    if within is not None and not violated:
-        fail(item, "@pytest.mark.roamcheck(within=…) also needs violated=…")
-    if holds:
-        assertions.holds(*as_names(holds))
-    # `violated` may be a mapping from each property to its own limit on the trace's length.
-    for name in as_names(violated):
-        limit = violated[name] if isinstance(violated, Mapping) else None
-        assertions.violated(name, within=within if limit is None else limit)
-    uses_fixture = {"roamcheck", "roamcheck_answer"} & {*getattr(item, "fixturenames", ())}
-    # A test that uses a fixture makes its own assertions, so it gets no default one.
-    if not holds and not violated and not uses_fixture:
-        assertions.holds(*as_names(options.get("properties")))
+    postponed = {}
+    for index, options in enumerate(marked_checks(item)):
+        assertions = Checker(item)._assertions(options)
+        holds, violated, within = map(options.get, EXPECTATIONS)
+        if within is not None and not violated:
+            fail(item, "@pytest.mark.roamcheck(within=…) also needs violated=…")
+        if holds:
+            assertions.holds(*as_names(holds))
+        # `violated` may be a mapping from each property to its own limit on the trace's length.
+        for name in as_names(violated):
+            limit = violated[name] if isinstance(violated, Mapping) else None
+            assertions.violated(name, within=within if limit is None else limit)
+        # A marker without a model only gives defaults to the `roamcheck` fixture.
+        is_defaults = "roamcheck" in fixtures and options.keys().isdisjoint(("scenario", "brokers"))
+        if not (holds or violated or is_defaults):
+            postponed[index] = partial(assertions.holds, *as_names(options.get("properties")))
+            if not fixtures:
+                postponed.pop(index)()
+    yield
+    if running := item.config.stash.get(RUNNING, None):
+        if not all(assertions.is_used for assertions in running.created.values()):
+            advice = "add .holds(…) or .violated(…)"
+            fail(item, f"{item.name} asserts nothing about its model: {advice}")
+        for index in sorted(postponed.keys() - running.used_checks):
+            postponed[index]()
 
 
 def as_names(value: PropertyName | Iterable[PropertyName] | None) -> list[PropertyName]:
     return [value] if isinstance(value, str) or callable(value) else [*(value or ())]
-
-
-def require_assertions(item: pytest.Item) -> None:
-    """Fail a test that passed a model to the fixture and asserted nothing about it."""
-    running = item.config.stash.get(RUNNING, None)
-    if running and not all(assertions.is_used for assertions in running.created.values()):
-        fail(item, f"{item.name} asserts nothing about its model: add .holds(…) or .violated(…)")

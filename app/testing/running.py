@@ -16,6 +16,8 @@ class RunningTest(NamedTuple):
     item: pytest.Item
     # The assertion objects that the test got from the fixture. The test fails if one stays unused.
     created: dict[object, Assertions]
+    # The marked models that the test has used, by their index in `fixture.marked_checks`.
+    used_checks: set[int]
 
 
 RUNNING = pytest.StashKey[RunningTest | None]()

@@ -15,6 +15,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 from warnings import warn
 
+from roamcheck.checker.core.property_names import FunctionName, name_among
 from roamcheck.model.interface import Model
 from roamcheck.model.papers.bounds import has_ring
 from roamcheck.model.papers.build import build
@@ -22,6 +23,7 @@ from roamcheck.model.papers.layout import ScenarioLayout, effective_assumptions
 from roamcheck.model.papers.scenario import ASSUMPTIONS, WORLDS, Assumptions, Scenario, ScenarioMove
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.spec.own import OWN
 from roamcheck.spec.properties import PROPERTIES, not_applicable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS, OVERLAY, Protocol
 from roamcheck.spec.readings import (
@@ -249,6 +251,17 @@ def _with_period_limit(
     return replace(scenario, overlay=replace(overlay, periods=limit))
 
 
+def declared_name(name: str, variant: Variant | None) -> str:
+    """Return `name`, or the name of the variant's property if it is a `FunctionName`."""
+    if not isinstance(name, FunctionName) or name.function.__module__ == not_applicable.__module__:
+        return str(name)  # the function of a built-in property is known by its name
+    declared = {}
+    if variant is not None:
+        for own in variant.definition.properties:
+            declared[own.name] = own.is_invariant, variant.replacements[OWN, own.function]
+    return name_among(name, declared)
+
+
 def select_properties(
     scenario: Scenario,
     protocol: str,
@@ -263,6 +276,7 @@ def select_properties(
     """
     own = () if variant is None else tuple(each.name for each in variant.definition.properties)
     for requested in properties:
+        declared_name(requested, variant)  # refuses a function that only has a property's name
         _require_known("property", requested, (*PROPERTIES, *own))
         if requested in own:
             continue

@@ -10,10 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from roamcheck.checker.core.results.result import (
-    PropertyName,
-    property_name,
-)
+from roamcheck.checker.core.property_names import PropertyName, property_name
 from roamcheck.checker.core.system import System
 from roamcheck.checker.counterexamples.wording.closing import closing_text
 from roamcheck.checker.counterexamples.wording.keywords import as_keywords

@@ -7,13 +7,14 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any, TypeVar
 
+from roamcheck.checker.core.property_names import PropertyName
 from roamcheck.checker.core.system import DESCRIPTION_KEYS, System
 from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Holds, Unknown, Unreachable
 
-from .result import PropertyName, PropertyResult, Result
+from .result import PropertyResult, Result
 
 R = TypeVar("R", bound=Result)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -75,6 +76,8 @@ class ModelProof:
     ] = ()  # warnings about the parameters, the user's graph and skipped graphs
     file: str | None = None
     unchecked_networks: tuple[str, ...] = ()
+    # The model's `System.declared_name`, to look up a property by its function.
+    declared_name: Callable[[str], str] = field(default=str, compare=False, repr=False)
 
     def accepts(self, verdict: Verdict) -> bool:
         if verdict.answer == BOUNDED:

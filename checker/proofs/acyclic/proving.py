@@ -116,6 +116,7 @@ def prove_model(
     compile_once(hunt)
     result = ModelProof(hunt.factory.name, [*map(Verdict, has_destination)], tuple(others), peers)
     result.file = system.file
+    result.declared_name = system.declared_name
     result.unchecked_networks = system.unchecked_networks
     result.warnings = system.param_warnings
     if topology is not None:

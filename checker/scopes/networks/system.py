@@ -6,7 +6,7 @@ A *scope* (`GraphScope`) is all graphs of one size, with bounds on moves such as
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from typing import Any, NoReturn, cast
 
 from roamcheck.checker.core.networks.system import NetworkSystem
@@ -19,6 +19,7 @@ from roamcheck.checker.hunts.networks.coverage.graph_use import (
 from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, with_size
 from roamcheck.checker.hunts.networks.system import (
     GraphSystem,
+    common_name,
     hunt_of,
     require_properties,
 )
@@ -130,6 +131,7 @@ def load_graph_scopes(
     total = total_of(moves)
     hunt = hunt_of(target, sizes, properties, "--nodes", **options)
     samples = [first_system(hunt, size) for size in sizes]
+    hunt = replace(hunt, selected=tuple(common_name(name, samples) for name in hunt.selected))
     sample = samples[-1]
     sample.refuse_opaque_nodes("check --nodes", "use `hunt`")
     require_properties(sample)

@@ -15,9 +15,10 @@ from time import monotonic
 
 import click
 
+from roamcheck.app.cli.json_file import holds_only_results
 from roamcheck.checker.counterexamples.wording.closing import closing_lines
 from roamcheck.checker.support.storage.files import require_writable_file, write_text
-from roamcheck.checker.support.storage.jsonlines import encode_line
+from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
 from roamcheck.checker.support.system_memory import resident
 from roamcheck.checker.support.text import escape_controls, format_table, text_width, wrap_lines
 from roamcheck.checker.verdicts.ending import Ending
@@ -101,7 +102,7 @@ class JsonLines:
     """The destination of `--json`.
 
     Standard output is written line by line. A file is written atomically when the command ends,
-    even after an error.
+    even after an error. `json_file.py` then makes the file agree with the exit code.
     """
 
     def __init__(self, target: str | None) -> None:
@@ -133,9 +134,12 @@ class JsonLines:
 
     def close(self) -> None:
         """Write the buffered lines to the file. Raises FileError."""
-        if self.lines:
-            write_text(Path(str(self.target)), "".join(line + "\n" for line in self.lines))
-            self.lines = []
+        path = Path(str(self.target))
+        # The file may be the very input that was refused, which mere errors must not replace.
+        has_result = any(not (parse_object(line) or {}).get("error") for line in self.lines)
+        if self.lines and (has_result or holds_only_results(path) or not path.is_file()):
+            write_text(path, "".join(line + "\n" for line in self.lines))
+        self.lines = []
 
 
 def prompt(text: str) -> str:

@@ -71,7 +71,7 @@ def print_hunt(
         summary = brief_summary(store)
         for hunt, cell in zip(hunts, summary.hunts, strict=True):
             hunt |= {key: cell[key] for key in ("rates", "runs_with_move")}
-    lines.add({**total, "hunts": hunts, **verdict.to_json(), "seconds": round(seconds, 3)})
+    lines.add({"hunts": hunts, **verdict.to_json(), **total, "seconds": round(seconds, 3)})
     lines.close()
     if not lines.quiet:
         summary = summary or brief_summary(store)

@@ -34,7 +34,7 @@ def print_scopes(
         cause["scenario_file"] = f"{stem}.toml" if has_files and cause["scenario_text"] else None
         cause["trace"] = f"{stem}.jsonl" if has_files and cause["trace"] else None
     results = {name: summary[name] for name in ("result", "scopes", "causes", "errors")}
-    lines.add({**total, **results, **verdict.to_json(), "seconds": round(seconds, 3)})
+    lines.add({**results, **verdict.to_json(), **total, "seconds": round(seconds, 3)})
     lines.close()
     if not lines.quiet:
         print_scope_report(with_shown_names(summary, plan.asked))

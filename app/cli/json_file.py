@@ -1,0 +1,88 @@
+"""Make the file of `--json` agree with the exit code, however a command ends.
+
+A command writes its records before the exit code is final, and none if it is refused or stopped
+early. So an earlier result is emptied before the command starts, and the file is corrected after
+the command has ended. The option is read from the raw arguments, since click may refuse them.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from itertools import pairwise, takewhile
+from pathlib import Path
+
+from roamcheck.checker.support.interrupts import defer_interrupts
+from roamcheck.checker.support.storage.files import FileError, write_text
+from roamcheck.checker.support.storage.jsonlines import encode_line, is_comment, parse_object
+from roamcheck.checker.verdicts.exit_code import ExitCode
+
+from .options.help_all import HELP_FLAGS
+
+VERDICTS = (ExitCode.HOLDS, ExitCode.VIOLATED, ExitCode.UNDECIDED)
+NO_RESULT = "the command ended without a result; standard error says why"
+
+
+@contextmanager
+def agreeing_json(arguments: Sequence[str]) -> Iterator[None]:
+    """Keep the file of `--json` in step with the `SystemExit`, if any, that ends the block."""
+    path = json_path(arguments)
+    if path and holds_only_results(path) and path.exists():
+        with suppress(FileError):  # the command refuses a file that it cannot write
+            write_text(path, "")
+    try:
+        yield
+    except SystemExit as ending:
+        # The exit code is final, so neither an error nor a late stop may change it.
+        with suppress(FileError, OSError, KeyboardInterrupt), defer_interrupts():
+            if path and isinstance(ending.code, int) and holds_only_results(path):
+                record_exit_code(path, int(ending.code))
+        raise
+
+
+def json_path(arguments: Sequence[str]) -> Path | None:
+    """Return the file of `--json`, unless another argument names the file or asks for help."""
+    options = [*takewhile(lambda each: each != "--", arguments)]
+    words = [word for each in options for word in each.split("=", each.startswith("--json="))]
+    names = [name for flag, name in pairwise(words) if flag == "--json"]
+    if not names or names[-1] in ("", "-") or any(flag in words for flag in HELP_FLAGS):
+        return None
+    path = os.path.realpath(names[-1])  # a model may change the working directory
+    others = (word for flag, word in pairwise(words) if flag != "--json")
+    is_input = any(os.path.realpath(word.rpartition("=")[2]) == path for word in others)
+    return None if is_input else Path(path)
+
+
+def holds_only_results(path: Path) -> bool:
+    """Return whether the file is missing, is empty, or begins with a record of `--json`.
+
+    Any other file may be an input, as in `replay --json TRACE`. A pipe cannot be rewritten.
+    """
+    if not os.path.isfile(path):
+        return not os.path.exists(path)
+    with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
+        line = file.readline()
+        if record := parse_object(line):
+            is_log = "do" in record or is_comment(line)
+            return not is_log and "trace/" not in str(record.get("format"))
+        return not line
+    return False
+
+
+def record_exit_code(path: Path, code: int) -> None:
+    """Put `code` into the file's last record, unless the records already agree with `code`."""
+    if path.exists():
+        lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
+    elif code == ExitCode.USAGE:  # the name may be mistyped too, so create no file
+        return
+    else:
+        lines = []
+    records = (parse_object(line) or {} for line in lines if '"exit_code"' in line)
+    codes = {record["exit_code"] for record in records if "exit_code" in record}
+    # Records without an exit code state verdicts, which cannot show a refusal or a stop.
+    if code in (codes or (VERDICTS if lines else [ExitCode.HOLDS])):
+        return
+    last = parse_object(lines.pop()) if lines else None
+    lines.append(encode_line((last or {"error": NO_RESULT}) | {"exit_code": code}))
+    write_text(path, "".join(line + "\n" for line in lines))

@@ -248,8 +248,7 @@ def measure_row(rows: Sequence[JobRow], queries: Sequence[Query]) -> float:
 
     def store_rows() -> None:
         table = to_table([pickle.loads(pickle.dumps(row)) for row in rows], JOBS)
-        encode_table(table)
-        FileTotals.of(table, queries)
+        FileTotals.of(table, queries, len(encode_table(table)))
 
     return median(cpu_timed(store_rows) for _ in range(5)) / len(rows)
 
@@ -263,9 +262,9 @@ def measure_folder(folder: Path, sample: pa.Table, files: int, is_shared: bool) 
     plan = hunt_plan(files * len(sample))
     plan.prepare(store, resume=False)
     queries = expect_summary(store)
-    totals = FileTotals.of(sample, queries)
-    (span,), *others = totals.results
     content = encode_table(sample)
+    totals = FileTotals.of(sample, queries, len(content))
+    (span,), *others = totals.results
 
     def task_output(index: int) -> SimpleNamespace:
         seeds = range(index * len(sample), (index + 1) * len(sample))

@@ -76,6 +76,7 @@ class RemoteStore(ClusterStore):
     schema: pa.Schema = JOBS
     unwritten: list[DataFrame] = field(default_factory=list)  # waves that have run
     writes: int = 0
+    listed: set[str] = field(default_factory=set)  # every file that `pieces` has returned
     lock: Lock = field(default_factory=Lock)
 
     def open_text(self, name: str) -> DataFrame | None:
@@ -160,7 +161,17 @@ class RemoteStore(ClusterStore):
 
     def pieces(self) -> list[str]:
         with self.translating_errors():
-            return self.remember("files", lambda: self.table("jobs", self.schema).inputFiles())
+            files = self.remember("files", lambda: self.table("jobs", self.schema).inputFiles())
+        self.listed.update(files)
+        return files
+
+    def require_intact(self) -> None:
+        # Spark tells no sizes, and skips an empty file in silence. So compare the numbers of rows.
+        known = sum(len(span.seeds) for span in self.spans())
+        with self.translating_errors():
+            table = self.table("jobs", self.schema)
+            if self.listed.difference(table.inputFiles()) or self.run(table.count) < known:
+                raise FileError(f"{self.location}/jobs: a file was emptied or deleted meanwhile")
 
     def frame_of(self, pieces: Sequence[str]) -> DataFrame:
         # Listing a folder takes fewer requests than looking up each of its files.

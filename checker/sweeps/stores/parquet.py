@@ -53,6 +53,9 @@ def atomic_file(path: Path) -> Iterator[BinaryIO]:
         try:
             with temporary.open("wb") as file:
                 yield file
+                # Without this, a crash of the host could leave an empty file under the final name.
+                file.flush()
+                os.fsync(file.fileno())
             temporary.replace(path)
         finally:
             temporary.unlink(missing_ok=True)

@@ -28,8 +28,12 @@ CHECKS = {
     "single_matching": "publisher-roams",
 }
 READINGS = {"single_matching": "matching=first-broker"}  # needed for the module to be called
+# Helpers that run only under other readings than those of the suggested commands. A starter
+# imports these helpers, and does not offer them for editing.
+DORMANT = {("alg5_migrate", "has_live_hop"), ("mftr_alg2_events", "resend_from_custody")}
 HEADER = '''\
-"""A variant of {base}, with a copy of {module}. Edit any function below, and then run:
+"""A variant of {base}, with the functions that it uses from {module}.
+Edit any function below, and then run:
 
     {check}
     {hunt}
@@ -75,7 +79,10 @@ def starter_commands(module: str, file: str) -> tuple[str, str]:
 
 
 def starter(module: str) -> str:
-    """Return the text of a variant whose replacements are copies of the module's functions."""
+    """Return the text of a variant whose replacements are copies of the module's functions.
+
+    A function that the protocol never calls is left out.
+    """
     base = starter_base(module)
     used = used_functions(PROTOCOLS[base])
     package = str(ALGORITHMS[module].__package__)
@@ -93,13 +100,15 @@ def starter(module: str) -> str:
                 imports.append(ast.unparse(node))
             elif node.module != "__future__":
                 standard.append(ast.unparse(node) + "\n")
-        elif isinstance(node, ast.FunctionDef):
-            blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
-            if (module, node.name) in used:
-                pairs.append(f"        {module}.{node.name}: {node.name},\n")
         # Import a class instead of copying it, since a copy would be a different type.
-        elif isinstance(node, ast.ClassDef):
+        elif isinstance(node, ast.ClassDef) or (
+            isinstance(node, ast.FunctionDef) and (module, node.name) in DORMANT
+        ):
             imports.append(f"from {package}.{module} import {node.name}")
+        elif isinstance(node, ast.FunctionDef):
+            if (module, node.name) in used:  # an edit of any other function would have no effect
+                blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
+                pairs.append(f"        {module}.{node.name}: {node.name},\n")
         elif not isinstance(node, ast.Expr) and not lines[node.lineno - 1].startswith("NOT_MOD"):
             blocks.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
     blocks.append(f'protocol = variant(\n    "{base}",\n    replace={{\n{"".join(pairs)}    }},\n)')

@@ -223,6 +223,27 @@ def test_unedited_starter_behaves_as_the_original(module, tmp_path):
     assert outcome(file, scenario) == outcome(base, scenario)
 
 
+@pytest.mark.parametrize("module", ALGORITHMS)
+def test_starter_replaces_every_function_that_it_offers(module, tmp_path):
+    file = tmp_path / "starter.py"
+    file.write_text(starter(module))
+    lines = file.read_text().splitlines()
+    offered = {line[4:].partition("(")[0] for line in lines if line.startswith("def ")}
+    assert offered == {name for _, name in load_variant(str(file)).replacements}
+
+
+@pytest.mark.parametrize(
+    ("module", "helper"),
+    [
+        ("alg5_migrate", "has_live_hop"),
+        ("mftr_alg2_events", "resend_from_custody"),
+    ],
+)
+def test_starter_only_imports_a_helper_of_another_reading(module, helper):
+    assert f"def {helper}(" not in starter(module)
+    assert f".{module} import {helper}\n" in starter(module)
+
+
 def test_pickled_variant_needs_none_of_its_files(mine):
     loaded = load_variant(mine)
     content = pickle.dumps(loaded)

@@ -47,6 +47,10 @@ def discards(line, frame):
     return receipt._replace(message=None) if is_upload(frame) else receipt
 
 
+def discards_the_second(line, frame):
+    return (discards if frame.number == 2 else frames.receive)(line, frame)
+
+
 def skips_gaps(line, frame):
     """Accept an upload that has overtaken a lost one, and so acknowledge both."""
     if is_upload(frame) and frame.number > line.expected:
@@ -95,9 +99,10 @@ def test_a_late_acknowledgement_does_not_judge_an_event_by_newer_filters(change,
     assert check(model, protocol=receiving(acknowledges_late), **FRAMED).ok
 
 
-def test_a_scope_finds_a_discarded_event():
+@pytest.mark.parametrize("receive", [discards, discards_the_second])
+def test_a_scope_finds_a_discarded_event(receive):
     options = {"brokers": 1, "concurrent_moves": 1, "properties": ["delivered"], **FRAMED}
-    assert check(protocol=receiving(discards), **options)["delivered"].failed
+    assert check(protocol=receiving(receive), **options)["delivered"].failed
 
 
 def test_a_hunt_finds_a_discarded_event():

@@ -71,9 +71,9 @@ class NetworkHooks(Hooks):
         """Return an `unused-setting` warning for each argument that the network does not honor."""
         return ()
 
-    def former_keywords(self) -> dict[str, Any]:
-        """Return the `Network` keywords that are needed to replay an earlier release's traces."""
-        return {}
+    def former_keywords(self) -> Iterable[dict[str, Any]]:
+        """Return each set of `Network` keywords that an earlier release's traces may need."""
+        return ()
 
     def expects_move(self, function: str) -> bool:
         """Return whether to warn if this function from `Network.may` never makes a move."""

@@ -1,6 +1,6 @@
 """Let a library such as `pubsub` control how the checker treats the properties that it defines.
 
-Two decorators set flags on a property function. `HoldsBut` is a result that passes with a warning.
+Decorators set flags on a property or a move. `HoldsBut` is a result that passes with a warning.
 """
 
 from __future__ import annotations
@@ -19,6 +19,15 @@ def needs_rest(func: F) -> F:
     return func
 
 
+def workload(func: F) -> F:
+    """Mark a function move that gives the protocol work, such as an event to deliver.
+
+    A property that `needs_rest` gets a warning if the network can rest only after such a move.
+    """
+    vars(func)["_is_workload"] = True
+    return func
+
+
 def on_request(func: F) -> F:
     """Mark a property to be checked only if the user selects it.
 
@@ -30,6 +39,10 @@ def on_request(func: F) -> F:
 
 def is_in_need_of_rest(func: object) -> bool:
     return hasattr(func, "_needs_rest")
+
+
+def is_workload(move: object) -> bool:
+    return hasattr(getattr(move, "func", move), "_is_workload")  # unwrap a `functools.partial`
 
 
 def is_on_request(func: object) -> bool:

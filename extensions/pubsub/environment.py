@@ -19,6 +19,7 @@ from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, Self
 
 from roamcheck.model.network import Change
+from roamcheck.model.property_flags import workload
 
 from .nodes import JUDGE
 
@@ -144,7 +145,7 @@ def moved(world: World, tells: Iterable[tuple[str, Any]] = (), **links: Any) -> 
 def rest(environment: World) -> Change | str:
     world = environment
     unfinished = world.splits() + sum(c.phase in ("leaving", "away") for c in world.clients)
-    tells = []
+    tells: list[tuple[str, Any]] = []
     if world.moves <= world.recovers_at and world.published and not unfinished:
         world = replace(world, recovers_at=-1)
         tells.append((JUDGE, ("recovered",)))
@@ -153,9 +154,11 @@ def rest(environment: World) -> Change | str:
     for c in world.clients:
         filters = ((f, tuple(b for b in far if not world.joins(c.at, b))) for f, far in c.filters)
         world = world.with_client(c._replace(filters=tuple(filters)))
+    tells.append((JUDGE, ("rested",)))
     return Change(environment=replace(world, unfinished=unfinished, is_calm=True), tells=tells)
 
 
+@workload
 def publish(broker: str, topic: str, environment: World) -> Change | str:
     world = environment
     if world.published == world.events or world.is_empty():

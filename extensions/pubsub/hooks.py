@@ -20,7 +20,7 @@ from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .judge import Judge
+from .judge import Judge, UnsubscriptionJudge
 from .nodes import JUDGE, Participant
 from .promises import UNPROMISED
 from .rubric import ComparableNetwork
@@ -98,15 +98,17 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
         ours = (kind for kind in kinds if issubclass(kind, Participant))
         return [*dict.fromkeys(guards for kind in ours for guards in kind._variant_guards())]
 
-    def former_keywords(self) -> dict[str, Any]:
-        """Return the `Network` keywords for replaying traces of releases up to 0.7.
+    def former_keywords(self) -> Iterable[dict[str, Any]]:
+        """Yield the `Network` keywords that put each earlier release's judge in `nodes`.
 
-        Those traces always use the plain `Judge` class, so it replaces any subclass in `nodes`.
+        Traces of releases up to 0.7 use the plain `Judge`. Up to 0.14, those of models with
+        unsubscriptions use `UnsubscriptionJudge`.
         """
         clients = self.initial_world().clients
         wanted, _ = clients[0].filters[0]
         [nodes] = self.initial_nodes()
-        return {"nodes": {**nodes, JUDGE: Judge(tuple(c.name for c in clients), wanted)}}
+        for judge in UnsubscriptionJudge, Judge:
+            yield {"nodes": {**nodes, JUDGE: judge(tuple(c.name for c in clients), wanted)}}
 
     @override
     def expects_move(self, function: str) -> bool:

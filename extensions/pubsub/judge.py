@@ -90,8 +90,11 @@ class Judge(Node):
 class UnsubscriptionJudge(Judge):
     """A judge that also notices the delivery of an event after an unsubscription.
 
-    Its records add states, so only models with unsubscriptions use it.
+    It counts only events that are published at rest. Stored traces have digests of its state, so
+    further records belong in a subclass.
     """
+
+    WHEN = "at rest after it unsubscribed"
 
     def __init__(self, subscribers: tuple[str, ...], wanted: str) -> None:
         super().__init__(subscribers, wanted)
@@ -110,9 +113,36 @@ class UnsubscriptionJudge(Judge):
 
     def noted(self, word: tuple[str, str]) -> None:
         if word in self.unwanted:
-            self.stray = f"{word[0]} receives {word[1]}, published at rest after it unsubscribed"
+            self.stray = f"{word[0]} receives {word[1]}, published {self.WHEN}"
             self.unwanted = []
         super().noted(word)
+
+
+class RoamingJudge(UnsubscriptionJudge):
+    """A judge that also counts events published at any time after an unsubscription and a rest.
+
+    That rest must find the subscriber attached and the brokers in one tree, so that every broker
+    could learn of it. The records add states, so only models with unsubscriptions use this judge.
+    """
+
+    WHEN = "after it unsubscribed and the network rested"
+
+    def __init__(self, subscribers: tuple[str, ...], wanted: str) -> None:
+        super().__init__(subscribers, wanted)
+        self.filters = {s: [wanted] for s in subscribers}
+        self.recent = {s: [wanted] for s in subscribers}  # the filters had since the last such rest
+
+    def receive(self, sender: None, message: Any) -> Any:
+        match message:
+            case ("rested",):
+                self.recent |= {s: [*self.filters[s]] for s in self.served}
+            case "filters", s, filters:
+                self.filters[s] = [*filters]
+                self.recent[s] = sorted({*self.recent[s], *filters})
+            case "published", event, owed, due, *unwanted:
+                unwanted += [s for s in self.recent if not matches(event, self.recent[s])]
+                message = "published", event, owed, due, *sorted({*unwanted})
+        return super().receive(sender, message)
 
 
 def no_duplicate(judge: Judge) -> bool | str:
@@ -129,7 +159,7 @@ def no_phantom(judge: Judge) -> bool | str | HoldsBut:
 
 @on_request
 def no_unwanted(judge: Judge) -> bool | str:
-    """An event that is published at rest after an unsubscription is not delivered."""
+    """An event that is published after an unsubscription and a rest is not delivered."""
     return judge.stray or True
 
 

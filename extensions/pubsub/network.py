@@ -120,7 +120,7 @@ def model(
             **properties(timer_names(timers, [*parents, *clients]), optional),
         }
         if "unsubscribe" in allowed:
-            parts["nodes"][JUDGE] = judge.UnsubscriptionJudge(tuple(clients), FILTERS[0])
+            parts["nodes"][JUDGE] = judge.RoamingJudge(tuple(clients), FILTERS[0])
         if is_late:
             parts["settles"] = [partial(hear_of_end, *end) for end in product(parents, clients)]
         if radio_losses:

@@ -45,7 +45,7 @@ def load_network_recording(
     # The state layout depends on two things that a trace may omit: whether nodes open links, and
     # (in release 0.1) the `world` setting. So try each combination.
     variants = [system]
-    if former := NetworkHooks.of(system.network).former_keywords():
+    for former in NetworkHooks.of(system.network).former_keywords():
         variants.append(system.assuming(**former))
     if "world" not in recording.inputs and not isinstance(target, System):
         variants += [system.assuming(world=world) for world in WORLDS if world != system.world]

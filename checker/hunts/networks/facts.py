@@ -12,6 +12,7 @@ from roamcheck.checker.core.networks.livelock import livelock_warning
 from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.predicates.properties import declared_properties
+from roamcheck.model.compiler.predicates.traps import rests_only_after
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
@@ -37,6 +38,11 @@ class RunReview:
     def facts(self, run: FastRun | SearchedRun, unjudged: Iterable[str]) -> RunFacts:
         warnings = {name: livelock_warning(self.system, name) for name in run.false_in_cycle}
         warnings |= {each.warning.label: each.warning for each in run.refusals if each.warning}
+        if isinstance(run, FastRun) and run.rested_only_after:
+            text = (
+                f"some work is not judged in a run that {rests_only_after(run.rested_only_after)}"
+            )
+            warnings[text] = CodedWarning(Code.NEVER_RESTS, text)
         hops = [*run.hops.items()] if isinstance(run, SearchedRun) else []
         hops += run.exercise.hops.items() if run.exercise else ()
         facts = RunFacts(

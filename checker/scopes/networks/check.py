@@ -179,5 +179,7 @@ def common_warnings(results: Sequence[Result], is_complete: bool) -> Iterator[Co
             if warning.code is Code.NO_HOP:  # ignore the graphs that lack this property
                 others = [each for each in results if warning.subject in each.properties]
             is_common = is_complete and all(warning in each.warnings for each in others)
-            if is_common or warning.code not in UNEXERCISED:
+            # With a subject, this warning is about one execution in which a property is not judged.
+            is_unjudged = warning.code is Code.NEVER_RESTS and warning.subject
+            if is_common or is_unjudged or warning.code not in UNEXERCISED:
                 yield warning

@@ -11,6 +11,9 @@ MOVED = ("moved", ("s1", "s2"))
 OWED = ("published", E1, (("s2", ("a", "b")),), ())
 DUE = ("published", E1, (), ("s2",))
 UNWANTED = ("published", E1, (), (), "s2")
+RESTED = ("rested",)
+AWAY = ("moved", ("s1",))
+FIRST = ("published", E1, (), ())
 SECOND = ("published", E2, (), ())
 PROPERTIES = "no_loss", "no_duplicate", "no_phantom", "no_unwanted", "in_order", "service_resumes"
 
@@ -39,6 +42,11 @@ HISTORIES = {
     "overtaken": ([OWED, SECOND, gets(E2), gets(E1)], "in_order"),
     "unwanted": ([keeps(), UNWANTED, keeps("c"), gets(E1)], "no_unwanted"),
     "wanted again": ([keeps(), UNWANTED, keeps("a"), gets(E1)], None),
+    "unwanted while away": ([keeps(), RESTED, AWAY, FIRST, gets(E1)], "no_unwanted"),
+    "dropped without a rest": ([keeps(), AWAY, FIRST, gets(E1)], None),
+    "dropped while away": ([AWAY, keeps(), RESTED, FIRST, gets(E1)], None),
+    "one was dropped in time": ([keeps("a"), RESTED, keeps(), FIRST, gets(E1)], None),
+    "taken again in between": ([keeps(), RESTED, keeps("a"), keeps(), FIRST, gets(E1)], None),
     "due": ([DUE, SECOND, gets(E2), gets(E1, "s1")], "service_resumes"),
     "due until a move": ([DUE, MOVED], None),
     "never ready": ([("leaving", "s1"), ("leaving", "s2"), gets(READY)], "service_resumes"),
@@ -47,7 +55,7 @@ HISTORIES = {
 
 @pytest.mark.parametrize(("history", "expected"), HISTORIES.values(), ids=HISTORIES)
 def test_a_history_violates_only_its_property(history, expected):
-    judge = Harness(rules.UnsubscriptionJudge(("s1", "s2"), "a")).node
+    judge = Harness(rules.RoamingJudge(("s1", "s2"), "a")).node
     for message in MOVED, keeps("a", "b"), *history:
         if message[0] == "noted":
             judge.noted(message[1])

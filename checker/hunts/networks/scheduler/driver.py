@@ -2,8 +2,8 @@
 
 A *move* is an action of the environment, such as a link failure. A run alternates moves with
 pauses, in which the network works. A budget such as `crashes=2` allows two moves, or *turns*. The
-network is at *rest* if nothing is pending and only background timers run. The model's `on_rest`
-hook waits for that.
+network is at *rest* if nothing is pending and only background or deferred timers run. The model's
+`on_rest` hook waits for that.
 
 **A random run can do whatever an exhaustive check can do within the budgets.** Two rules ensure
 that:
@@ -52,7 +52,9 @@ from roamcheck.checker.hunts.networks.runs import (
     FastRun,
     GraphStep,
 )
+from roamcheck.model.compiler.moves import function_action
 from roamcheck.model.network import ALL
+from roamcheck.model.property_flags import is_workload
 
 from .interference import Interference
 from .limits import Limits
@@ -105,6 +107,9 @@ class Driver(ABC):
         self.has_rest_move = running.layout.net.on_rest is not None
         self.is_warming_up = False
         self.rest_timed_out = False  # whether the latest wait for `on_rest` was in vain
+        self.workload = {function_action(m) for m in running.layout.net.may if is_workload(m)}
+        self.spun_at = 0  # the number of steps when the network was found to spin, or 0
+        self.rested_only_after: tuple[str, ...] = ()  # the `workload` moves that ended a spin
         self.had_long_pause = False
         self.pause_was_truncated = False  # whether `--steps` has cut a long pause short
         self.pause_steps = step_allowance(len(self.names))  # the steps left for long pauses
@@ -175,6 +180,7 @@ class Driver(ABC):
             loop=judgement.loop,
             ending=judgement.ending,
             rest_timed_out=self.rest_timed_out,
+            rested_only_after=self.rested_only_after,
             false_in_cycle=tuple(sorted(judgement.false_in_cycle)),
             unchecked=running.monitors.unchecked_names(),
             judged=frozenset(judged),
@@ -304,6 +310,10 @@ class Driver(ABC):
                 self.advance(0)
             has_moved = bool(self.proposer.latest[0])
             self.rest(waits_long=self.is_warming_up and has_moved)
+            # With a clock, heartbeats may overlap by chance throughout a short wait.
+            is_telling = self.running.layout.clock is None or (self.is_warming_up and has_moved)
+            if self.rest_timed_out and self.workload and is_telling:
+                self.look_for_spin()
             self.is_warming_up &= not has_moved
         else:
             self.advance(pace)
@@ -383,10 +393,25 @@ class Driver(ABC):
         self.await_rest(self.position_after(steps))
         self.rest_timed_out = not running.has_ended and not self.has_finished_work()
         if not self.rest_timed_out and not self.is_over():
+            if self.spun_at:
+                moves = {step.detail for step in running.steps[self.spun_at :] if step.is_move}
+                if moves and moves <= self.workload:
+                    self.rested_only_after = tuple(sorted(moves))
+                self.spun_at = 0
             running.attempt((ON_REST, (), ""), choices)
 
+    def look_for_spin(self) -> None:
+        """Set `spun_at` if the network stays busy without changing a node: it is not just slow."""
+        forms = self.running.node_forms()
+        self.keep_waiting(self.position_after(REST_STEPS_AFTER_TIMEOUT * len(self.names)))
+        if not self.has_finished_work() and forms == self.running.node_forms():
+            self.spun_at = len(self.running.steps)
+
+    def keep_waiting(self, end: int) -> None:
+        self.await_rest(end)
+
     def has_finished_work(self) -> bool:
-        return self.is_resting() and not any(self.running.awaited_timers())
+        return self.is_resting() and all(map(self.is_deferred, self.running.awaited_timers()))
 
     def move_after_rest(self) -> bool:
         """Wait for rest, then try to call any move function. Return whether a move was made.
@@ -432,6 +457,10 @@ class Driver(ABC):
     @abstractmethod
     def is_resting(self) -> bool:
         """Return whether the run has found that nothing is pending in this state."""
+
+    @abstractmethod
+    def is_deferred(self, timeout: Key) -> bool:
+        """Return whether the run has found that a timer is due, but cannot fire in this state."""
 
     @abstractmethod
     def end_fairly(self) -> None:

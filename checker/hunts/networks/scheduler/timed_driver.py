@@ -71,6 +71,10 @@ class TimedDriver(Driver):
     def is_resting(self) -> bool:
         return self.events.is_resting()
 
+    def is_deferred(self, timeout: Key) -> bool:
+        _, (node,), _ = timeout
+        return any(event[3] == timeout for event in self.events.agenda.held.get(node, ()))
+
     def end_fairly(self) -> None:
         self.rule.settle(self.max_steps)
 

@@ -37,9 +37,13 @@ class UntimedDriver(Driver):
         self.work = Rounds(running)
         self.rule = UntimedEnding(self.work, limits.rounds)
         self.speeds: dict[Any, float] = {}  # each slot's speed, drawn on first use
+        self.deferred_at = -1  # the latest `running.version` in which no awaited timer could fire
 
     def is_resting(self) -> bool:
         return self.work.is_resting()
+
+    def is_deferred(self, timeout: Key) -> bool:
+        return self.deferred_at == self.running.version
 
     def end_fairly(self) -> None:
         self.rule.settle(self.max_steps)
@@ -144,7 +148,19 @@ class UntimedDriver(Driver):
             if self.work.drain(end):
                 fired = [key for key in [*running.awaited_timers()] if running.attempt(key)]
                 if not fired:
-                    return
+                    return self.note_deferrals()
+
+    def note_deferrals(self) -> None:
+        """Record that no awaited timer can fire. Check the state if that makes it quiescent."""
+        running = self.running
+        if not running.is_cut_off and not running.has_ended:
+            self.deferred_at = running.version
+            if not running.layout.net.background and self.work.has_timers():
+                running.judgement.watch(running.monitors.at_rest, running.state)
+
+    def keep_waiting(self, end: int) -> None:
+        self.rule.fire_timers(end, is_resting=False)  # `await_rest` fires no background timer
+        self.await_rest(end)
 
     def periods(self, end: int) -> Iterator[bool]:
         """Fire the timers round by round, and yield True after each round.

@@ -73,7 +73,9 @@ class UntimedEnding:
                 first, position = seen[form]
                 if running.last_cut_off >= position:  # the cycle skips an enabled step
                     break
-                if is_resting and not self.monitors.termination and self.are_timers_idle(position):
+                # An idle timeout refutes termination. The cycle is empty if no timer can fire.
+                may_end = not self.monitors.termination or position == len(running.steps)
+                if is_resting and may_end and self.are_timers_idle(position):
                     return running.end_at_rest()
                 return self.close_cycle(position, failing[first:], is_resting)
             seen[form] = len(failing), len(running.steps)

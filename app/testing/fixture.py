@@ -229,8 +229,8 @@ def checking_markers(item: pytest.Item, fixtures: Set[str]) -> Iterator[None]:
             limit = violated[name] if isinstance(violated, Mapping) else None
             assertions.violated(name, within=within if limit is None else limit)
         # A marker without a model only gives defaults to the `roamcheck` fixture.
-        is_defaults = "roamcheck" in fixtures and options.keys().isdisjoint(("scenario", "brokers"))
-        if not (holds or violated or is_defaults):
+        has_model = options.keys() & {"scenario", "brokers"} or options.get("engine") == "hunt"
+        if not (holds or violated) and (has_model or "roamcheck" not in fixtures):
             postponed[index] = partial(assertions.holds, *as_names(options.get("properties")))
             if not fixtures:
                 postponed.pop(index)()

@@ -15,7 +15,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 from warnings import warn
 
-from roamcheck.checker.core.property_names import FunctionName, name_among
+from roamcheck.checker.core.property_names import FunctionName
 from roamcheck.model.interface import Model
 from roamcheck.model.papers.bounds import has_ring
 from roamcheck.model.papers.build import build
@@ -259,7 +259,7 @@ def declared_name(name: str, variant: Variant | None) -> str:
     if variant is not None:
         for own in variant.definition.properties:
             declared[own.name] = own.is_invariant, variant.replacements[OWN, own.function]
-    return name_among(name, declared)
+    return name.among(declared)
 
 
 def select_properties(

@@ -1,12 +1,15 @@
 """An event is owed once its publisher has the broker's acknowledgement."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from roamcheck import check, hunt, start, variant
 from roamcheck.spec.messages import Ack, Pub
-from roamcheck.spec.repaired import frames, mftr_alg1_turns
+from roamcheck.spec.properties import delivered
+from roamcheck.spec.repaired import frames, mftr_alg1_turns, mftr_alg3_filters
+from roamcheck.spec.rules import Reaction
 
 FRAMED = {"reading": {"acknowledged-links": "on"}}
 FIRST = {"do": "publish", "event": "e1"}
@@ -97,6 +100,25 @@ def test_an_acknowledged_event_that_never_reached_the_broker_is_missed():
 def test_a_late_acknowledgement_does_not_judge_an_event_by_newer_filters(change, filters):
     model = scenario(FIRST, change, SECOND, filters=filters)
     assert check(model, protocol=receiving(acknowledges_late), **FRAMED).ok
+
+
+def test_a_handled_event_is_named_first_as_in_stored_traces():
+    def discards_the_first(line, frame):
+        return (discards if frame.number == 1 else frames.receive)(line, frame)
+
+    def ignores_filters(i, s, m, rules):
+        return Reaction(i)
+
+    changes = {frames.receive: discards_the_first}
+    changes[mftr_alg3_filters.on_change_of_subscriber] = ignores_filters
+    model = scenario(SUBSCRIBE, FIRST, SECOND, filters=())
+    state = start(model, protocol=variant("mft-pubsub-r", replace=changes), **FRAMED)
+    for move in ("subscribe(s1, f1, m0)", "publish(p1, e1, m1)", "publish(p1, e2, m2)"):
+        state = state.step(move).settle()
+    s1 = state.nodes["s1"]
+    assert s1.owed_since_rest == ("e1", "e2")
+    view = SimpleNamespace(brokers=state.brokers, component=lambda b: (b,))
+    assert dict(delivered(view, s1).values)["event"] == "e2"
 
 
 @pytest.mark.parametrize("receive", [discards, discards_the_second])

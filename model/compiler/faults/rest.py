@@ -47,7 +47,7 @@ class RestMove(Fault):
         """Return the constraint that fails while a node's timer can fire, or is not yet due."""
         slot = timeout.source
         assert slot is not None
-        background = self.net.background
+        background = frozenset(self.net.background)
         running = Violation(f"{self.layout.names[slot]} has only background timers")
         counts_down = self.net.latency is not None or self.layout.learned.has_common_clock
 

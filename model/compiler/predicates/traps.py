@@ -67,12 +67,12 @@ class Traps:
         fails = is_trap and self.is_own_fault(model, reached)
         is_too_large = len(reached) > most
         if not fails and (is_trap or (is_too_large and not is_sampled)):
-            self.warn(
+            self.note_unjudged(
                 "can never come to rest again; stop any endless exchange of messages, and make the"
                 " periods long enough for a pause"
             )
         elif is_stalled and not is_trap and not is_too_large:
-            self.warn(rests_only_after(self.workload))
+            self.note_unjudged(rests_only_after(self.workload))
         if is_sampled and not fails:
             self.sampled_states_left -= len(reached)
         if most > 0:
@@ -108,7 +108,8 @@ class Traps:
         waits = (replace(rest_step(model), constraints=(each,)) for each in timers)
         return any(all(failed_constraint(wait, state) for state in trap) for wait in waits)
 
-    def warn(self, why: str) -> None:
+    def note_unjudged(self, why: str) -> None:
+        """Give the warning `never-rests`. `why` ends its sentence about an execution."""
         text = f"{self.name} is not judged in an execution that {why}"
         self.compiler.guards.notes[CodedWarning(Code.NEVER_RESTS, text, subject=self.name)] = None
         self.has_warned = True

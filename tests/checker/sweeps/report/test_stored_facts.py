@@ -36,7 +36,8 @@ def rows(*records):
     ids=["papers", "network"],
 )
 def test_an_old_sweep_has_the_rows_of_a_new_one(heading):
-    lines = heading()
+    # No release that stored only text had the line about the test of delivery.
+    lines = [line for line in heading() if not line.startswith("then ")]
     assert rows({"facts": fact_pairs(lines)}) == rows({"bounds": [*map(str, lines)]}) != []
 
 

@@ -7,7 +7,6 @@ from copy import copy
 import click
 
 HELP_ALL = "help_all"  # is in `Context.meta` while the whole help is formatted
-HELP_FLAGS = ("-h", "--help", "--help-all")
 
 
 def show_all(context: click.Context, _: click.Parameter, is_given: bool) -> None:

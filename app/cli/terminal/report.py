@@ -15,7 +15,6 @@ from time import monotonic
 
 import click
 
-from roamcheck.app.cli.json_file import holds_only_results
 from roamcheck.checker.counterexamples.wording.closing import closing_lines
 from roamcheck.checker.support.storage.files import require_writable_file, write_text
 from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
@@ -24,6 +23,7 @@ from roamcheck.checker.support.text import escape_controls, format_table, text_w
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.verdict import Progress
 
+from .json_file import holds_only_results
 from .streams import CheckedStream, print_message
 
 VERBOSE = "roamcheck.verbose"  # the key under which click's `context.meta` stores `-v`

@@ -18,8 +18,7 @@ from roamcheck.checker.support.storage.files import FileError, write_text
 from roamcheck.checker.support.storage.jsonlines import encode_line, is_comment, parse_object
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
-from .options.help_all import HELP_FLAGS
-
+HELP_FLAGS = ("-h", "--help", "--help-all")
 VERDICTS = (ExitCode.HOLDS, ExitCode.VIOLATED, ExitCode.UNDECIDED)
 NO_RESULT = "the command ended without a result; standard error says why"
 

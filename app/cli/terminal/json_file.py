@@ -18,7 +18,6 @@ from roamcheck.checker.support.storage.files import FileError, write_text
 from roamcheck.checker.support.storage.jsonlines import encode_line, is_comment, parse_object
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
-HELP_FLAGS = ("-h", "--help", "--help-all")
 VERDICTS = (ExitCode.HOLDS, ExitCode.VIOLATED, ExitCode.UNDECIDED)
 NO_RESULT = "the command ended without a result; standard error says why"
 
@@ -41,11 +40,11 @@ def agreeing_json(arguments: Sequence[str]) -> Iterator[None]:
 
 
 def json_path(arguments: Sequence[str]) -> Path | None:
-    """Return the file of `--json`, unless another argument names the file or asks for help."""
+    """Return the file of `--json`, unless another argument names the file."""
     options = [*takewhile(lambda each: each != "--", arguments)]
     words = [word for each in options for word in each.split("=", each.startswith("--json="))]
     names = [name for flag, name in pairwise(words) if flag == "--json"]
-    if not names or names[-1] in ("", "-") or any(flag in words for flag in HELP_FLAGS):
+    if not names or names[-1] in ("", "-"):
         return None
     path = os.path.realpath(names[-1])  # a model may change the working directory
     others = (word for flag, word in pairwise(words) if flag != "--json")

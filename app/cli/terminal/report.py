@@ -23,7 +23,6 @@ from roamcheck.checker.support.text import escape_controls, format_table, text_w
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.verdict import Progress
 
-from .json_file import holds_only_results
 from .streams import CheckedStream, print_message
 
 VERBOSE = "roamcheck.verbose"  # the key under which click's `context.meta` stores `-v`
@@ -134,10 +133,14 @@ class JsonLines:
 
     def close(self) -> None:
         """Write the buffered lines to the file. Raises FileError."""
+        if not self.lines:
+            return
+        from .json_file import holds_only_results  # only now, to keep start-up fast
+
         path = Path(str(self.target))
         # The file may be the very input that was refused, which mere errors must not replace.
         has_result = any(not (parse_object(line) or {}).get("error") for line in self.lines)
-        if self.lines and (has_result or holds_only_results(path) or not path.is_file()):
+        if has_result or holds_only_results(path) or not path.is_file():
             write_text(path, "".join(line + "\n" for line in self.lines))
         self.lines = []
 

@@ -47,7 +47,6 @@ from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 
 from .answers import format_outcomes, parse_outcomes, require_hashable
 from .built_sets import BuiltOrders
-from .reordering import in_built_orders
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -113,6 +112,8 @@ def with_built_orders(
 
     `native` has the results under the interpreter's own orders.
     """
+    from .reordering import in_built_orders  # few models need it
+
     may_branch = where.event in MAY_ORDER
 
     def call(built: BuiltOrders) -> Sequence[Outcome | HandlerError]:

@@ -7,7 +7,6 @@ many combinations of orders, only a sample is run.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from contextlib import suppress
 from math import prod
 from typing import Any, Generic, NamedTuple, TypeVar
 
@@ -134,15 +133,3 @@ def in_built_orders(
     # `max`, or a broadcast, the sample would have shown any effect of order.
     unknown = {place for place, usage, _ in widest.loops if usage is Usage.UNKNOWN}
     return Reordered(results, set(), set() if widest.is_complete else unknown)
-
-
-def results_in_all_orders(
-    call: Callable[[BuiltOrders], Sequence[T]], sort_key: Callable[[Any], str]
-) -> list[T]:
-    """Return the results of `call` in every order that is tried, without merging equal ones."""
-    seen = BuiltOrders(sort_key)
-    native = call(seen)
-    if seen.loops and seen.runs <= MAX_OTHER_RUNS:
-        with suppress(ModelError):
-            return [*Reordering(call, id, sort_key).results.values(), *native]
-    return [*native]

@@ -114,9 +114,9 @@ def sweep_both_ways(session, tmp_path, monkeypatch):
 
 # The next two tests take over 5 s, but are not marked slow: CI must run these paths on real Spark.
 def test_hunt_sweep_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:
-    options = "--brokers=3-4 --subscribers=1 --moves=6 --strategy=random --seeds=2"
+    options = "--brokers=3-4 --subscribers=1 --moves=6 --strategy=random --seeds=4"
     (hunt,) = sweep_both_ways(options, exit_code=1)["hunts"]
-    assert 0 < hunt["violated"] <= hunt["seeds"] == 2
+    assert 0 < hunt["violated"] <= hunt["seeds"] == 4
 
 
 def test_delivery_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:

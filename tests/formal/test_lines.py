@@ -42,6 +42,9 @@ UNREACHABLE = {
         ("alg7_consistency.on_bquery", "return Reaction(i)"),
         ("mftr_alg3_filters.on_bquery", "return Reaction(i)"),
     ],
+    "A scenario loses the requests on a link that its subscriber has left, so none is late.": [
+        ("mftr_alg3_filters.on_change_of_subscriber", "return Reaction(i)"),
+    ],
     "The network returns only events, and these protocols have queues.": [
         ("returns.on_return", "return Reaction(i)"),
         ("mftr_alg2_events.on_return", "return Reaction(i)"),

@@ -185,7 +185,10 @@ def test_3_a_subscribers_message_makes_its_broker_the_home(table, s, f, listed, 
             news = m.BsubClaim(s, tuple(sorted(filters)), t, row.version == 0)
         flood = [(b, news) for b in GREETED]
         reaction = versions.on_change_of_subscriber(i, s, kind(f, s, t, others=others), RULES)
-        assert_reaction(reaction, broker(after), sends + flood)
+        if t > row.version:
+            assert_reaction(reaction, broker(after), sends + flood)
+        else:  # the message is late
+            assert_reaction(reaction, i, [])
 
 
 @law

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -81,6 +82,21 @@ async def test_a_filter_that_is_taken_again_outlives_its_old_uns(brokers, is_suc
     await sensor.flush()
     await phone.resume()
     assert await take(phone, 1) == ["kept"]
+
+
+@in_event_loop
+async def test_a_successor_whose_clock_is_behind_gets_its_filters(brokers, monkeypatch):
+    """The protocol alone would ignore the successor's requests as late."""
+    brokers.start("b1", "b3")  # b2 would connect them
+    (await brokers.client("b1", A, name="phone")).disconnect()
+    monkeypatch.setattr(session, "time", SimpleNamespace(time_ns=lambda: 10**9))
+    successor = await brokers.client("b3", B, name="phone")
+    first_link = brokers.services["b3"].links["phone"]
+    brokers.start("b2")
+    await until(lambda: filters_at(brokers, "b1") == [B])
+    assert first_link.closed.is_set()
+    await (await brokers.client("b1")).publish(B, "wanted")
+    assert await take(successor, 1) == ["wanted"]
 
 
 @in_event_loop

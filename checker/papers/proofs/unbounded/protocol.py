@@ -1,230 +1,82 @@
-"""A simplified model of the repaired protocol (MFTR), for the proof about any number of brokers.
+"""The abstract protocol: a simplified model of `mft-pubsub-r`, for any number of brokers.
 
-It has one subscriber s and one event. All brokers already have the filters of s, so filters are
-left out. Links open between any two brokers, so the graph need not be a tree. Comments with line
-numbers refer to the listing in `spec/repaired/`.
+It follows one subscriber, one of its filters, f, and one event. Whatever depends on the other
+filters is a free choice. It starts without links, before the first SUB. Links open between any two
+brokers, so the graph need not be a tree. The steps are in the `*_steps.py` files, whose line
+numbers refer to the pseudocode in `spec/repaired/`. This file adds the rests, and lists all steps.
 
-A link's failure, its detection by each end, and the return of each undelivered event are separate
-steps. This also covers instant detection, which is these steps in a row.
-
-This code also runs on symbolic values. It may branch, compare, add and subtract. It may not loop
-over brokers (use `every` and `some`), or apply `is`, `in` or a hash to a value of the state.
+The steps also run on symbolic values. They may branch, compare, add and subtract. They may not loop
+over brokers (`State` has methods for that), or apply `is`, `in` or a hash to a value of the state.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import product
+from typing import Any
 
-from .state import LOST, SUBSCRIBER, Node, State, Step, is_broker, when
+from . import filter_steps, link_steps, routing_steps, subscriber_steps
+from .filter_steps import is_late
+from .state import LOST, NONE, Node, State, Step, when
 
-# ---- procedures ----------------------------------------------------------------------------------
-
-
-def turn(state: State, i: Node, z: Node, t: int) -> None:  # l.1
-    """Make z the next hop from broker i to subscriber s, and send TURN to the old next hop.
-
-    z is a neighbour or SUBSCRIBER. It reports that s has attached on its side, with sequence number
-    t. If s attached to i itself at least as recently, i keeps its route and sends TURN back to z.
-    """
-    y = state.next_hop[i]
-    if y == z:  # l.2
-        flush(state, i)
-    elif y == SUBSCRIBER and t <= state.arrival[i]:  # l.3
-        send_turn(state, i, z, state.arrival[i])  # l.4
-    else:
-        state.next_hop[i] = z  # l.5
-        if y == SUBSCRIBER:
-            state.arrival[i] = 1
-        elif is_broker(y):
-            send_turn(state, i, y, t)  # l.6
-        flush(state, i)  # l.7
+Action = tuple[Step, tuple[Any, ...]]  # a step and its arguments
 
 
-def send_turn(state: State, i: Node, z: Node, t: int) -> None:
-    if state.link[i, z]:  # otherwise it can never arrive
-        state.turns[i, z] += 1
-        state.turn_number[i, z] = t
+def filters_are_quiet(s: State) -> bool:
+    """Return whether no message about filters is in flight, not even a late request."""
+    return (
+        s.handled == s.sent
+        and s.every(lambda x: not is_late(s, x))
+        and s.every(lambda x, y: s.bmig[x, y] == NONE)
+        and s.every_in(s.replies, lambda t, h: False)
+        and s.every_in(s.changes, lambda x, y, t, b, k: False)
+        and s.every_in(s.bsubs, lambda x, y, t, h: False)
+        and s.every_in(s.queries, lambda x, y, t: False)
+    )
 
 
-def flush(state: State, i: Node) -> None:  # l.8
-    copies = state.queued[i]
-    state.queued[i] = 0  # l.11
-    route(state, i, copies)  # l.9–10
+def is_quiescent(s: State) -> bool:
+    """Return whether no message at all is in flight. A failure may still be undetected."""
+    return filters_are_quiet(s) and s.every(
+        lambda x, y: s.turns[x, y] + s.pubs[x, y] + s.returned[x] + s.last_hop[x] == 0
+    )
 
 
-def route(state: State, i: Node, copies: int) -> None:  # l.21
-    y = state.next_hop[i]
-    if y == LOST:
-        state.queued[i] += copies  # l.23
-    elif y == SUBSCRIBER:
-        state.last_hop[i] += copies  # l.26
-    else:
-        state.pubs[i, y] += copies  # l.26
+# The next two steps record a rest, as `spec/rest.py` does. At a rest, linked brokers have the same
+# version. So the brokers with the home's version include all that are connected to the subscriber.
 
 
-def cut(state: State, i: Node, z: Node) -> None:
-    """The channel from i to z fails. Its events wait until i notices; other messages are lost."""
-    state.link[i, z] = False
-    state.half_open[i, z] = True
-    state.turns[i, z] = 0
-    state.turn_number[i, z] = 1
-    state.bmig_c[i, z] = False
-    state.bmig_o[i, z] = False
+def is_at_rest(s: State) -> bool:
+    return s.at != LOST and filters_are_quiet(s)
 
 
-def has_bmig(state: State, z: Node, i: Node) -> bool:
-    """Return whether a BMIG, a new link's first message, is in flight from z to i.
-
-    No message overtakes a BMIG.
-    """
-    return state.bmig_c[z, i] or state.bmig_o[z, i]
+@when(lambda s, i: s.wants and s.version[i] == s.version[s.at] and is_at_rest(s), is_move=True)
+def must_know(s: State, i: Node) -> None:
+    s.must[i] = True
 
 
-# ---- steps of the protocol -----------------------------------------------------------------------
+def may_be_gone(s: State) -> bool:
+    return not s.wants and is_at_rest(s) and s.every(lambda x: s.version[x] == s.version[s.at])
 
 
-@when(lambda state, z, i: state.turns[z, i] > 0 and not has_bmig(state, z, i))
-def receive_turn(state: State, z: Node, i: Node) -> None:  # l.15
-    t = state.turn_number[z, i]
-    state.turns[z, i] -= 1
-    state.turn_number[z, i] = 1
-    turn(state, i, z, t)  # l.17
-
-
-@when(has_bmig)
-def receive_bmig(state: State, z: Node, i: Node) -> None:  # l.83
-    if state.bmig_c[z, i]:  # l.85
-        turn(state, i, z, 1)  # l.86
-    state.bmig_c[z, i] = False
-    state.bmig_o[z, i] = False
-
-
-@when(lambda state, i: state.mig[i])
-def receive_mig(state: State, i: Node) -> None:  # l.33
-    state.mig[i] = False
-    turn(state, i, SUBSCRIBER, state.arrival[i])  # l.35
-
-
-@when(lambda state, z, i: state.pubs[z, i] > 0 and state.link[z, i] and not has_bmig(state, z, i))
-def receive_pub(state: State, z: Node, i: Node) -> None:  # l.29
-    state.pubs[z, i] -= 1
-    route(state, i, 1)  # l.30
-
-
-@when(lambda state, i: state.returned[i] > 0)
-def take_back(state: State, i: Node) -> None:  # l.31
-    state.returned[i] -= 1
-    route(state, i, 1)  # l.32
-
-
-@when(lambda state, i: state.last_hop[i] > 0 and state.attached[i])
-def deliver(state: State, i: Node) -> None:
-    state.last_hop[i] -= 1
-    state.received += 1
-
-
-@when(lambda state, i, z: state.half_open[i, z])
-def notice_failure(state: State, i: Node, z: Node) -> None:  # l.18
-    state.half_open[i, z] = False
-    state.returned[i] += state.pubs[i, z]
-    state.pubs[i, z] = 0
-    if state.next_hop[i] == z:  # l.19
-        state.next_hop[i] = LOST  # l.20
-
-
-@when(lambda state, i: state.deserted[i])
-def notice_departure(state: State, i: Node) -> None:  # l.18
-    state.deserted[i] = False
-    state.returned[i] += state.last_hop[i]
-    state.last_hop[i] = 0
-    if state.next_hop[i] == SUBSCRIBER:  # l.19
-        state.next_hop[i] = LOST  # l.20
-        state.arrival[i] = 1
-
-
-# ---- moves of the environment --------------------------------------------------------------------
-
-
-def may_open(state: State, i: Node, z: Node) -> bool:
-    """Return whether i may link to z: both must have noticed any failure of their last link."""
-    return i != z and not (state.link[i, z] or state.half_open[i, z] or state.half_open[z, i])
-
-
-def may_attach(state: State, i: Node) -> bool:
-    return not state.deserted[i] and not state.some(lambda x: state.attached[x])
-
-
-@when(lambda state, i: not state.is_published, is_move=True)
-def publish(state: State, i: Node) -> None:  # l.27
-    state.is_published = True
-    route(state, i, 1)  # l.28
-
-
-@when(may_open, is_move=True)
-def open_link(state: State, i: Node, z: Node) -> None:  # l.72
-    state.link[i, z] = True
-    state.link[z, i] = True
-    if state.next_hop[i] == LOST:  # l.74
-        state.bmig_o[i, z] = True  # l.75, 79
-        state.next_hop[i] = z  # l.76
-        flush(state, i)  # l.82
-    else:
-        state.bmig_c[i, z] = True  # l.78–79
-
-
-@when(lambda state, i, z: state.link[i, z], is_move=True)
-def fail_link(state: State, i: Node, z: Node) -> None:
-    cut(state, i, z)
-    cut(state, z, i)
-
-
-@when(may_attach, is_move=True)
-def attach(state: State, i: Node) -> None:
-    state.attached[i] = True
-    state.mig[i] = True
-    state.sequence_number += 1
-    state.arrival[i] = state.sequence_number
-
-
-@when(lambda state: True, is_move=True)
-def change_filters(state: State) -> None:
-    state.sequence_number += 1  # SUB and UNS are numbered too
-
-
-@when(lambda state, i: state.attached[i], is_move=True)
-def detach(state: State, i: Node) -> None:
-    state.attached[i] = False
-    state.deserted[i] = True
-    if state.mig[i]:  # it is lost
-        state.mig[i] = False
-        state.arrival[i] = 1
+@when(may_be_gone, is_move=True)
+def is_gone(s: State) -> None:
+    s.gone = True
 
 
 STEPS = (
-    receive_turn,
-    receive_bmig,
-    receive_mig,
-    receive_pub,
-    take_back,
-    deliver,
-    notice_failure,
-    notice_departure,
-    publish,
-    open_link,
-    fail_link,
-    attach,
-    change_filters,
-    detach,
+    *(
+        value
+        for module in (subscriber_steps, link_steps, filter_steps, routing_steps)
+        for value in vars(module).values()
+        if isinstance(value, Step)
+    ),
+    must_know,
+    is_gone,
 )
-# The moves that change the topology. `publish` and `change_filters` are left out, since they can
-# also stand for a real protocol step, such as the receipt of FILTERS.
-MOBILITY = (open_link, fail_link, attach, detach)
 
 
-def pending(state: State) -> Iterator[tuple[Step, tuple[Node, ...]]]:
-    """Yield the enabled steps of a concrete state, except moves. A quiescent state has none."""
+def pending(s: State) -> Iterator[Action]:
+    """Yield the enabled steps of a concrete state, except moves."""
     for step in STEPS:
-        for brokers in product(state.brokers, repeat=step.arity):
-            if not step.is_move and step.guard(state, *brokers):
-                yield step, brokers
+        if not step.is_move:
+            yield from ((step, each) for each in s.choices(step.effect) if step.guard(s, *each))

@@ -1,10 +1,15 @@
-"""The `State` and `Step` types of the simplified protocol that is proved for any network size."""
+"""The `State` and `Step` types of the abstract protocol.
+
+A one-letter name of a key or parameter gives its type: i, u, v, x, y and z are brokers, h is a
+truth value, k is a kind of request, and b, n and t are sequence numbers. A quantifier learns from
+these names what it ranges over.
+"""
 
 # ruff: noqa: RUF009 (`variable` returns a dataclass field)
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, fields
 from itertools import product
 from typing import Any, Generic, TypeVar
@@ -13,6 +18,12 @@ Node = str  # a broker, or one of the two other values of a next hop
 Pair = tuple[Node, Node]
 LOST: Node = "(lost)"
 SUBSCRIBER: Node = "(subscriber)"
+NONE = -1  # in `State.bmig`: no BMIG is in flight
+
+# The kinds of request that the subscriber sends: SUB(f), UNS(f), a SUB or UNS of another filter
+# that lists f, one that omits f, and MIG.
+KINDS = SUB, UNS, LISTS, OMITS, MIG = 1, 2, 3, 4, 5
+BROKER_NAMES = ("i", "u", "v", "x", "y", "z")
 
 Key = TypeVar("Key")
 Value = TypeVar("Value")
@@ -41,56 +52,134 @@ class Table(dict[Key, Value], Generic[Key, Value]):
         return table
 
 
-def variable(default: object, arity: int = 0) -> Any:
-    """Declare a variable of the state: a table over `arity` brokers, or a single value."""
+def variable(default: object, keys: str = "", ghost: bool = False) -> Any:
+    """Declare a variable of the state: a table with one letter for each key, or a single value.
+
+    A ghost records history. No broker or subscriber reads it.
+    """
     return field(
-        default_factory=lambda: Table(default) if arity else default,
-        metadata={"default": default, "arity": arity},
+        default_factory=lambda: Table(default) if keys else default,
+        metadata={"default": default, "keys": keys, "ghost": ghost},
     )
+
+
+def names(function: Callable[..., object]) -> list[str]:
+    """Return the names of a function's parameters, except the state `s`."""
+    code = function.__code__
+    return [name for name in code.co_varnames[: code.co_argcount] if name != "s"]
 
 
 @dataclass
 class State:
-    """What the brokers and channels hold about one subscriber s and one event e.
+    """What the network holds about one subscriber, one of its filters, f, and one event.
 
-    A pair is a channel, as (sender, receiver). Channels store only counts, not an order. So
-    messages may overtake each other unless a step's guard forbids it.
+    The defaults are the initial state. A key that starts with x, y is the channel from x to y. Such
+    channels store counts and no order, so messages overtake each other unless a guard forbids it.
     """
 
     brokers: Sequence[Node]
-    link: Table[Pair, bool] = variable(False, 2)  # the link is up, whatever its ends believe
-    half_open: Table[Pair, bool] = variable(False, 2)  # link failed; the sender is unaware
-    attached: Table[Node, bool] = variable(False, 1)  # s has a link to this broker
-    mig: Table[Node, bool] = variable(False, 1)  # a MIG from s is in flight to this broker
-    deserted: Table[Node, bool] = variable(False, 1)  # s left, and the broker has yet to notice
-    sequence_number: int = variable(1)  # the number of the last message that s sent
-    next_hop: Table[Node, Node] = variable(LOST, 1)  # P(s)
-    # The sequence number with which s attached to this broker, as the broker stores it or as s's
-    # announcement (MIG) carries it.
-    arrival: Table[Node, int] = variable(1, 1)
-    turns: Table[Pair, int] = variable(0, 2)  # TURN messages that list s
-    # The sequence number in the channel's TURN. The invariant allows only one TURN per channel.
-    turn_number: Table[Pair, int] = variable(1, 2)
-    bmig_c: Table[Pair, bool] = variable(False, 2)  # the link's first message says: s is reachable
-    # The link's first message says: s is known, but not reachable.
-    bmig_o: Table[Pair, bool] = variable(False, 2)
-    # The copies of e that are addressed to s:
-    pubs: Table[Pair, int] = variable(0, 2)  # between two brokers
-    queued: Table[Node, int] = variable(0, 1)  # in Q(s)
-    returned: Table[Node, int] = variable(0, 1)  # undelivered, and due back to this broker
-    last_hop: Table[Node, int] = variable(0, 1)  # on the way from this broker to s
+
+    # The subscriber, which numbers its requests 1, 2, 3 and so on:
+    wants: bool = variable(False)  # it wants f
+    asked: bool = variable(False)  # it has wanted f at some time
+    sent: int = variable(0)  # the number of its last request
+    last: int = variable(0)  # the number of its last SUB or UNS that listed filters
+    at: Node = variable(LOST)  # the broker to which it has a working link
+    up: Table[int, int] = variable(0, "t")  # the kind of request t
+    handled: int = variable(0)  # only the requests after this number are in flight to `at`
+    replies: Table[tuple[int, bool], int] = variable(0, "th")  # FILTERS in flight: version, has f
+
+    # A connection that the subscriber has left:
+    deserted: Table[Node, bool] = variable(False, "x")  # broker x has yet to notice
+    read: Table[Node, int] = variable(0, "x")  # x may still read the requests after this number,
+    end: Table[Node, int] = variable(0, "x")  # up to this number
+
+    # The brokers:
+    version: Table[Node, int] = variable(0, "x")  # T(s)
+    has: Table[Node, bool] = variable(False, "x")  # f is in F(s)
+    knows: Table[Node, bool] = variable(False, "x")  # P(s) is set, if only to `lost`
+    next_hop: Table[Node, Node] = variable(LOST, "x")  # P(s)
+    arrival: Table[Node, int] = variable(1, "x")  # the request that made x a home, while it is one
+
+    # The links, and the control messages on them:
+    link: Table[Pair, bool] = variable(False, "xy")  # the link is up, whatever its ends believe
+    joiner: Table[Pair, bool] = variable(False, "xy")  # the link is up, and x opened it
+    half_open: Table[Pair, bool] = variable(False, "xy")  # it failed, and x has yet to notice
+    bmig: Table[Pair, int] = variable(NONE, "xy")  # the BMIG's version; 0 if it lists none
+    bmig_c: Table[Pair, bool] = variable(False, "xy")  # the BMIG lists the subscriber as reachable
+    turns: Table[Pair, int] = variable(0, "xy")
+    turn_number: Table[Pair, int] = variable(1, "xy")  # the invariant allows one TURN per channel
+    # SUB and UNS by version, base version and kind; BSUB by version and whether it has f:
+    changes: Table[tuple[Node, Node, int, int, int], int] = variable(0, "xytbk")
+    bsubs: Table[tuple[Node, Node, int, bool], int] = variable(0, "xyth")
+    claim: Table[Pair, int] = variable(0, "xy")  # the version of the one that is a claim, or 0
+    queries: Table[tuple[Node, Node, int], int] = variable(0, "xyt")  # BQUERY
+
+    # The copies of the event that are addressed to the subscriber:
+    is_published: bool = variable(False)  # the publisher's broker has matched the event
+    pubs: Table[Pair, int] = variable(0, "xy")  # between two brokers
+    queued: Table[Node, int] = variable(0, "x")  # in Q(s)
+    returned: Table[Node, int] = variable(0, "x")  # undelivered, and due back to this broker
+    last_hop: Table[Node, int] = variable(0, "x")  # on the way from this broker to the subscriber
     received: int = variable(0)
-    is_published: bool = variable(False)  # the publisher's broker has matched e to s
+
+    # The history of the versions:
+    made: Table[int, bool] = variable(False, "t", ghost=True)  # a broker made version t
+    holds: Table[int, bool] = variable(False, "t", ghost=True)  # version t has f
+    base: Table[int, int] = variable(0, "t", ghost=True)  # the version that t changed
+    kind: Table[int, int] = variable(0, "t", ghost=True)  # how t changed it
+
+    # The history of the requests:
+    first: int = variable(0, ghost=True)  # how many first requests, without lists, were sent
+    told: int = variable(0, ghost=True)  # the last SUB(f) or UNS(f)
+    listed: int = variable(0, ghost=True)  # the first request with a list on this connection, or 0
+    old_listed: Table[Node, int] = variable(0, "x", ghost=True)  # `listed` when it left x
+
+    # What is owed, as in docs/semantics.md:
+    must: Table[Node, bool] = variable(False, "x", ghost=True)  # broker x must know f
+    gone: bool = variable(False, ghost=True)  # no broker may have f
+    owed: bool = variable(False, ghost=True)  # the event must arrive, because of f
+
+    # ---- loops, which `terms.SymbolicState` replaces with quantifiers ----------------------------
+
+    def choices(self, function: Callable[..., object]) -> Iterator[tuple[Any, ...]]:
+        """Yield all arguments for `function`. No table has a number above `sent` as a key."""
+        ranges: dict[str, Sequence[object]] = {"h": (False, True), "k": KINDS}
+        ranges.update(dict.fromkeys(BROKER_NAMES, self.brokers))
+        return product(*(ranges.get(name, range(self.sent + 2)) for name in names(function)))
 
     def every(self, condition: Callable[..., object]) -> bool:
-        """Return whether `condition` holds for all brokers, one for each of its parameters."""
-        choices = product(self.brokers, repeat=condition.__code__.co_argcount)
-        return all(condition(*brokers) for brokers in choices)
+        return all(condition(*values) for values in self.choices(condition))
 
     def some(self, condition: Callable[..., object]) -> bool:
-        """Return whether `condition` holds for some brokers, one for each of its parameters."""
-        choices = product(self.brokers, repeat=condition.__code__.co_argcount)
-        return any(condition(*brokers) for brokers in choices)
+        return any(condition(*values) for values in self.choices(condition))
+
+    def every_in(self, messages: Table[Any, int], condition: Callable[..., object]) -> bool:
+        """Return whether `condition` holds for the key of each message in flight."""
+        return all(condition(*key) for key in messages)
+
+    def clear(self, table: Table[Any, Any], *prefix: Node) -> None:
+        """Reset the entries whose key starts with `prefix` to 0 or False."""
+        for key in [key for key in table if not prefix or key[: len(prefix)] == prefix]:
+            del table[key]
+
+    def send_to_all(
+        self, table: Table[Any, int], i: Node, condition: Callable[[Node], bool], *message: int
+    ) -> None:
+        """Send a message from i to each broker that meets the condition."""
+        for y in filter(condition, self.brokers):
+            table[(i, y, *message)] += 1
+
+    def set_for_all(
+        self, table: Table[Pair, int], i: Node, condition: Callable[[Node], bool], value: int
+    ) -> None:
+        """Set the entry of the channel from i to each broker that meets the condition."""
+        for y in filter(condition, self.brokers):
+            table[i, y] = value
+
+    def run(self, procedure: Callable[..., None], *arguments: object) -> None:
+        """Call a procedure. On a symbolic state, its paths do not multiply those of the caller."""
+        procedure(self, *arguments)
 
     def copy(self) -> State:
         values = {
@@ -108,6 +197,7 @@ class State:
 
 
 VARIABLES = {declared.name: declared.metadata for declared in fields(State) if declared.metadata}
+Condition = Callable[[State], bool]
 
 
 def is_broker(hop: Node) -> bool:
@@ -118,7 +208,7 @@ def is_broker(hop: Node) -> bool:
 class Step:
     """A step of the protocol: `effect` changes the state in place, and may run if `guard` holds.
 
-    Both functions take the state and `arity` brokers.
+    Both functions take the state and the same arguments.
     """
 
     guard: Callable[..., object]
@@ -129,14 +219,10 @@ class Step:
     def name(self) -> str:
         return self.effect.__name__.replace("_", " ")
 
-    @property
-    def arity(self) -> int:
-        return self.effect.__code__.co_argcount - 1
-
-    def after(self, state: State, *brokers: Node) -> State:
+    def after(self, state: State, *arguments: object) -> State:
         """Return the successor of `state`. The guard must hold."""
         successor = state.copy()
-        self.effect(successor, *brokers)
+        self.effect(successor, *arguments)
         return successor
 
 

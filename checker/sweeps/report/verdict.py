@@ -137,7 +137,7 @@ class SweepVerdict:
 
     @cached_property
     def unchecked(self) -> list[str]:
-        """The protocols to which no scenario or property applies, so that a strict sweep must not pass.
+        """The protocols to which no scenario or property applies. They fail a strict sweep.
 
         `--protocol all` asks for whichever protocols apply, so one of them is enough.
         """

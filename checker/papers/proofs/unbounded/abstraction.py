@@ -1,86 +1,168 @@
 """Map the states and steps of `mft-pubsub-r` to the simplified model that the proof is about.
 
-That model, the *abstract protocol*, has one subscriber and one event. So a real scenario has one
-`View` for each such pair. Each node and channel contributes some `Fact`s, which add up to the
-abstract state.
+That model, the *abstract protocol*, has one subscriber, one filter and one event. So a real
+scenario has one `View` for each such triple. Each node and channel contributes some `Fact`s, which
+add up to the abstract state.
 
 The abstract steps for a real step are chosen from its action, its message and its changes to the
-links. The handler's result plays no part. Otherwise a bug that drops a message could be explained
-away as a link that went down and up.
+links, and from the state of a subscriber that is about to act. The handler's result plays no part.
+Otherwise a bug that drops a message could be explained away as a link that went down and up.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import dropwhile
 from typing import Any, NamedTuple
 
 from roamcheck.model import interface as real
 from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay
-from roamcheck.spec import messages
-from roamcheck.spec.messages import BmigOnce, Filters, Mig, Pub, PubFor, SubscriberId, Turn
-from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec import messages as m
+from roamcheck.spec.repaired.state import JOINER, ArrowBroker
+from roamcheck.spec.state import Subscriber
 
-from . import protocol
-from .state import LOST, SUBSCRIBER, VARIABLES, Node, State, Step, Table
+from . import filter_steps, link_steps, protocol, routing_steps, subscriber_steps
+from .state import (
+    LISTS,
+    LOST,
+    MIG,
+    NONE,
+    OMITS,
+    SUB,
+    SUBSCRIBER,
+    UNS,
+    VARIABLES,
+    Node,
+    State,
+    Step,
+    Table,
+    names,
+)
 
 # The variables that count copies of the event.
 COPIES = frozenset({"pubs", "queued", "returned", "last_hop", "received"})
-# A description of each variable for users. {0} and {1} are the brokers that index it.
+# The variables that a link's failure resets. A real sender keeps them until it notices the failure.
+LOST_WITH_LINK = frozenset(
+    {"joiner", "bmig", "bmig_c", "turns", "turn_number", "changes", "bsubs", "claim", "queries"}
+)
+# The ghosts that no real state has. The other two are compared with the record of `spec/rest.py`.
+HISTORY = {name for name, declared in VARIABLES.items() if declared["ghost"]} - {"must", "gone"}
+# A description of each compared variable for users. {0}, {1} and so on are its keys.
 MEANINGS = {
-    "link": "{0} has a link to {1}",
-    "half_open": "{0} has yet to notice that its link to {1} failed",
-    "attached": "{s} is attached to {0}",
-    "mig": "a MIG from {s} to {0} is in flight",
+    "wants": "{s} wants {f}",
+    "asked": "{s} has asked for {f} at some time",
+    "sent": "sequence number of {s}",
+    "last": "number of the last SUB or UNS in which {s} listed its filters",
+    "at": "broker to which {s} is attached",
+    "up": "message in flight from {s} with number {0}",
+    "handled": "number up to which the messages of {s} are handled or lost",
+    "replies": "FILTERS to {s} with version {0}, {1}",
     "deserted": "{0} has yet to notice that {s} left",
-    "sequence_number": "sequence number of {s}",
-    "arrival": "number with which {s} attached to {0}",
-    "turn_number": "number in the TURN for {s} from {0} to {1}",
+    "read": "number after which {0} may still read late messages of {s}",
+    "end": "number up to which {0} may still read late messages of {s}",
+    "version": "version that {0} has of the filters of {s}",
+    "has": "{0} has {f} for {s}",
+    "knows": "{0} knows {s}",
     "next_hop": "next hop of {0} for {s}",
-    "turns": "TURNs for {s} from {0} to {1}",
+    "arrival": "number with which {s} attached to {0}",
+    "link": "{0} has a link to {1}",
+    "joiner": "{0} is the joiner on its link to {1}",
+    "half_open": "{0} has yet to notice that its link to {1} failed",
+    "bmig": "version for {s} in a BMIG from {0} to {1}",
     "bmig_c": "a BMIG from {0} to {1} lists {s} in C",
-    "bmig_o": "a BMIG from {0} to {1} lists {s} in O",
+    "turns": "TURNs for {s} from {0} to {1}",
+    "turn_number": "number in the TURN for {s} from {0} to {1}",
+    "changes": "{4} for {s} from {0} to {1}, from version {3} to {2}",
+    "bsubs": "BSUBs for {s} from {0} to {1} with version {2}, {3}",
+    "claim": "version in a claim for {s} from {0} to {1}",
+    "queries": "BQUERYs for {s} from {0} to {1} with version {2}",
+    "is_published": "{e} is addressed to {s}",
     "pubs": "copies of {e} for {s} from {0} to {1}",
     "queued": "copies of {e} that {0} queues for {s}",
     "returned": "copies of {e} for {s} that are due back to {0}",
     "last_hop": "copies of {e} from {0} to {s}",
     "received": "copies of {e} that {s} has received",
-    "is_published": "{e} is addressed to {s}",
+    "must": "since a rest, {0} must know that {s} wants {f}",
+    "gone": "since a rest, no broker may have {f} for {s}",
+}
+KIND_MEANINGS = {
+    0: "none",
+    SUB: "SUB({f})",
+    UNS: "UNS({f})",
+    LISTS: "SUB or UNS that lists {f}",
+    OMITS: "SUB or UNS without {f}",
+    MIG: "MIG",
 }
 
 
 class Fact(NamedTuple):
-    """What one node or channel adds to a variable of the abstract state."""
+    """What one node or channel adds to a variable of the abstract state.
+
+    Three variables have a broker as an extra, first key: `at`, `up` and `replies`.
+    """
 
     variable: str
-    key: Any  # a broker, a pair of brokers, or None if the variable is no table
+    key: Any  # the key in the variable's table, or None if the variable is no table
     value: Any = 1
 
 
 class AbstractStep(NamedTuple):
-    """A step of the abstract protocol, with the brokers that it acts on. It may be optional."""
+    """A step of the abstract protocol, which may be optional. Omitted arguments are free."""
 
     step: Step
-    brokers: tuple[Node, ...]
+    arguments: tuple[Any, ...] = ()
     is_optional: bool = False
 
     def __str__(self) -> str:
-        return f"{self.step.name}({', '.join(self.brokers)})"
+        brokers = [argument for argument in self.arguments if isinstance(argument, str)]
+        return f"{self.step.name}({', '.join(brokers)})"
+
+    def enabled(self, state: State) -> list[AbstractStep]:
+        """Return this step with each choice of its free arguments that its guard allows."""
+        given = self.arguments
+        choices = [given]
+        if len(given) < len(names(self.step.effect)):
+            choices = [c for c in state.choices(self.step.effect) if c[: len(given)] == given]
+        return [AbstractStep(self.step, c) for c in choices if self.step.guard(state, *c)]
 
 
-# The subscriber sends SUB or UNS only while it is attached, and only for filters that differ.
-CHANGE_FILTERS = AbstractStep(protocol.change_filters, (), is_optional=True)
+Calls = tuple[AbstractStep, ...]
+
+
+def must(step: Step, *arguments: object) -> AbstractStep:
+    return AbstractStep(step, arguments)
+
+
+def may(step: Step, *arguments: object) -> AbstractStep:
+    return AbstractStep(step, arguments, is_optional=True)
 
 
 def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
-    """Add up the facts of all slots."""
-    state = State(brokers)
+    """Add up the facts of all slots, without the messages that can no longer arrive."""
+    facts = list(facts)
+    failed = {key for variable, key, _ in facts if variable == "half_open"}
+    attached: Counter[Node] = Counter()
     for variable, key, value in facts:
+        if variable == "at":
+            attached[key] += value
+    # Faulty handlers may have two such brokers. No abstract step then leads to this state.
+    state = State(brokers, at=" and ".join(i for i in attached if attached[i]) or LOST)
+    requests = 0
+    for variable, key, value in facts:
+        if variable == "at" or (variable in LOST_WITH_LINK and key[:2] in failed):
+            continue
+        if variable in ("up", "replies"):
+            i, key = key
+            if i != state.at:
+                continue
+            requests += variable == "up"
         if key is None:
             setattr(state, variable, value)
-        elif VARIABLES[variable]["default"]:
+        elif VARIABLES[variable]["default"] or variable == "up":
             getattr(state, variable)[key] = value
         else:
             getattr(state, variable)[key] += value
@@ -88,29 +170,34 @@ def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
         # losing it. Do so even if the subscriber need not get the event, e.g. its own.
         if variable in COPIES:
             state.is_published = True
-    # Drop the messages on failed links. A real channel keeps them until the sender notices the
-    # failure, but they cannot arrive.
-    tables: list[dict[Any, Any]] = [state.turns, state.turn_number, state.bmig_c, state.bmig_o]
-    for table in tables:
-        for channel in [channel for channel in table if state.half_open[channel]]:
-            del table[channel]
-    # Drop a MIG (the subscriber's announcement) to a crashed broker, since it cannot arrive.
-    for i in [i for i in state.mig if not state.attached[i]]:
-        del state.mig[i]
-        state.arrival[i] = 1
+    state.handled = state.sent - requests
     return state
+
+
+def without_history(state: State) -> State:
+    """Return the part of a state that a real state can show. The two share their tables.
+
+    Only the guard of `send_first` misses the history: it now holds only if nothing has been sent.
+    That suffices, since all first requests are sent in one real step.
+    """
+    shown = {name: value for name, value in vars(state).items() if name not in HISTORY}
+    shown["up"] = Table(0)
+    shown["up"].update((t, k) for t, k in state.up.items() if t > state.handled)
+    return State(**shown)
 
 
 @dataclass(frozen=True)
 class View:
-    """The projection of a scenario onto one subscriber and one event, if it has events."""
+    """The projection of a scenario onto one subscriber, and one event and filter if it has any."""
 
     layout: ScenarioLayout
-    subscriber: SubscriberId
-    event: str | None
+    subscriber: m.SubscriberId
+    event: m.EventId | None
+    filter: m.FilterId | None
 
     def __str__(self) -> str:
-        return self.subscriber if self.event is None else f"{self.subscriber} and {self.event}"
+        *first, last = filter(None, (self.subscriber, self.filter, self.event))
+        return f"{', '.join(first)} and {last}" if first else last
 
     # ---- states ----------------------------------------------------------------------------------
 
@@ -120,159 +207,250 @@ class View:
         found: Iterable[Fact] = ()
         match slot:
             case self.subscriber:
-                found = (
-                    Fact("received", None, value.received.count(self.event)),
-                    Fact("is_published", None, self.event in value.owed),
-                    Fact("sequence_number", None, value.sent),
-                )
+                found = self.subscriber_facts(value)
             case str() if slot in brokers:
                 found = self.broker_facts(slot, value)
             case (z, i) if z in brokers and i in brokers:
                 found = (fact for message in value for fact in self.message_facts(z, i, message))
             case (i, self.subscriber):
-                found = [Fact("last_hop", i, self.copies(self.subscriber, value))]
+                replies = [
+                    (x.t, self.filter in x.filters) for x in value if isinstance(x, m.Filters)
+                ]
+                found = [Fact("replies", (i, reply)) for reply in replies]
+                found.append(Fact("last_hop", i, self.copies(self.subscriber, value)))
             case (self.subscriber, i):
-                numbers = [message.t for message in value if isinstance(message, Mig)]
-                found = [Fact("mig", i, len(numbers)), *(Fact("arrival", i, t) for t in numbers)]
+                requests = [x for x in value if isinstance(x, m.Mig | m.Sub | m.Uns)]
+                found = [Fact("up", (i, x.t), self.kind(x)) for x in requests]
             # These slots flag a failed link that broker i has not noticed. The state of i still
-            # adds 1 to `link`, so the -1 marks the link as down.
+            # adds 1 to `link` or `at`, so the -1 marks the link as down.
             case (tag, i, z) if tag == HALF_OPEN and value and i in brokers and z in brokers:
                 found = [Fact("half_open", (i, z)), Fact("link", (i, z), -1)]
             case (tag, i, self.subscriber) if tag == HALF_OPEN and value:
-                found = [Fact("deserted", i), Fact("attached", i, -1)]
+                found = [Fact("deserted", i), Fact("at", i, -1)]
             case ("back", i, z):
                 found = [Fact("returned", i, self.copies(z, value))]
         return tuple(fact for fact in found if fact.value != VARIABLES[fact.variable]["default"])
 
+    def subscriber_facts(self, client: Subscriber) -> Iterator[Fact]:
+        if client.broker is not None:  # before it first attaches, its filters concern no one
+            yield Fact("wants", None, self.filter in client.wants)
+            yield Fact("asked", None, self.filter in client.asked)
+        yield Fact("sent", None, client.sent)
+        yield Fact("last", None, client.last_filter_change)
+        yield Fact("received", None, sum(e == self.event for e in client.received))
+        yield Fact("is_published", None, self.event in (*client.owed, *client.owed_since_rest))
+        yield from (Fact("must", i) for f, i in client.known_since_rest if f == self.filter)
+        yield Fact("gone", None, self.filter in client.gone_since_rest)
+
     def broker_facts(self, i: Node, broker: ArrowBroker) -> Iterator[Fact]:
         s = self.subscriber
         yield from (Fact("link", (i, z)) for z in broker.neighbours)
-        yield Fact("attached", i, s in broker.subscribers)
+        yield from (Fact("joiner", (i, z)) for z, role in broker.greeted if role == JOINER)
+        if s in broker.subscribers:
+            yield Fact("at", i)
+        yield Fact("version", i, broker.number(s))
+        yield Fact("has", i, self.filter in broker.filters(s))
         yield Fact("queued", i, broker.queue(s).count(self.event))
         # An instant client link has no channel. If subscriber s has left unnoticed, the events sent
         # to it are therefore stored in the broker.
         yield Fact("last_hop", i, self.copies(s, broker.in_flight_to(s)))
         yield Fact("arrival", i, broker.arrival(s))
         hop = broker.direction(s)
-        if hop not in (None, messages.LOST):
+        yield Fact("knows", i, hop is not None)
+        if hop not in (None, m.LOST):
             yield Fact("next_hop", i, SUBSCRIBER if hop == s else hop)
 
     def message_facts(self, z: Node, i: Node, message: object) -> Iterator[Fact]:
         """Yield the facts of a message from broker z to broker i."""
         match message:
-            case Turn(turned):
-                yield Fact("turns", (z, i), self.mentions(turned))
-                yield from (
-                    Fact("turn_number", (z, i), t) for s, t in turned if s == self.subscriber
-                )
-            case BmigOnce(children, others):
-                yield Fact("bmig_c", (z, i), self.mentions(children))
-                yield Fact("bmig_o", (z, i), self.mentions(others))
-            case PubFor():
+            case m.Turn(turned):
+                yield Fact("turns", (z, i), len(self.numbers(turned)))
+                yield from (Fact("turn_number", (z, i), t) for t in self.numbers(turned))
+            case m.BmigOnce(children, others):
+                # The sum is wrong, and so reported, if the subscriber is listed twice.
+                yield Fact("bmig", (z, i), sum(self.numbers((*children, *others))))
+                yield Fact("bmig_c", (z, i), len(self.numbers(children)))
+            case m.PubFor():
                 yield Fact("pubs", (z, i), self.copies(i, [message]))
+            case m.SubSince() | m.UnsSince() if message.subscriber == self.subscriber:
+                yield Fact("changes", (z, i, message.t, message.base, self.kind(message)))
+                if message.base == 0:
+                    yield Fact("claim", (z, i), message.t)
+            case m.BsubClaim(self.subscriber, filters, t, is_claim):
+                yield Fact("bsubs", (z, i, t, self.filter in filters))
+                if is_claim:
+                    yield Fact("claim", (z, i), t)
+            case m.BqueryNumber(self.subscriber, t):
+                yield Fact("queries", (z, i, t))
 
-    def mentions(self, numbered: Iterable[messages.Numbered]) -> int:
-        return sum(listed == self.subscriber for listed, _ in numbered)
+    def kind(self, message: m.Mig | m.Sub | m.Uns | m.SubSince | m.UnsSince) -> int:
+        """Return what a request or a flooded change says about the filter."""
+        if isinstance(message, m.Mig):
+            return MIG
+        if message.filter == self.filter:
+            return SUB if isinstance(message, m.Sub | m.SubSince) else UNS
+        is_listed = isinstance(message, m.Sub | m.Uns) and self.filter in message.others
+        return LISTS if is_listed else OMITS
+
+    def numbers(self, numbered: Iterable[m.Numbered]) -> list[int]:
+        return [t for listed, t in numbered if listed == self.subscriber]
 
     def copies(self, receiver: str, sent: Iterable[object]) -> int:
         """Count the subscriber's copies of the event among a broker's messages to `receiver`."""
         count = 0
         for message in sent:
             match message:
-                case Pub(self.event) if receiver == self.subscriber:
+                case m.Pub(self.event) if receiver == self.subscriber:
                     count += 1
-                case PubFor(self.event, targets) if receiver in self.layout.broker:
+                case m.PubFor(self.event, targets) if receiver in self.layout.broker:
                     count += targets.count(self.subscriber)
         return count
 
     # ---- steps -----------------------------------------------------------------------------------
 
     def calls(
-        self, step: real.Step, message: object, before: Overlay, after: Overlay
-    ) -> tuple[AbstractStep, ...]:
-        """Return the abstract steps for a real step, which takes `message` from a channel."""
-        arguments = dict(step.arguments)
+        self,
+        step: real.Step,
+        message: object,
+        client: Subscriber | None,
+        before: Overlay,
+        after: Overlay,
+    ) -> Calls:
+        """Return the abstract steps for a real step, which takes `message` from a channel.
+
+        `client` is the state, before the step, of the subscriber that the step names.
+        """
+        calls = []
+        if not step.kind.is_node_step:  # a move first records the rest that it ends, if any
+            calls += [may(protocol.must_know, i) for i in sorted(self.layout.first_brokers)]
+            calls.append(may(protocol.is_gone))
         failed = [pair for pair in before.links if pair not in after.links]
-        calls = [AbstractStep(protocol.fail_link, pair) for pair in failed]
+        calls += [must(link_steps.fail_link, *pair) for pair in failed]
         # Depending on the scenario's settings, either end may notice the failure and take back its
         # events in this same step. So those abstract steps are optional.
         for u, v in failed:
-            calls += [
-                AbstractStep(protocol.notice_failure, end, is_optional=True)
-                for end in ((u, v), (v, u))
-            ]
-        calls += self.action_calls(step.action, arguments, message)
+            calls += [may(routing_steps.notice_failure, *end) for end in ((u, v), (v, u))]
+        if client is not None and client.me == self.subscriber:
+            calls += self.subscriber_calls(step.action, dict(step.arguments), client)
+        else:
+            calls += self.action_calls(step.action, dict(step.arguments), message)
         if failed or step.action in ("detach", "crash", "notice"):
-            calls += self.at_any_broker(protocol.take_back)
+            calls += [may(routing_steps.take_back, i) for i in self.layout.broker]
         for u, v in after.links:
             if not before.is_up(u, v):
                 joiner_first = (u, v) if after.parent(u) == v else (v, u)
-                calls.append(AbstractStep(protocol.open_link, joiner_first))
-        if self.layout.instant:
-            calls += self.at_any_broker(protocol.deliver)
-        if self.layout.instant or isinstance(message, Filters):
-            calls += [CHANGE_FILTERS] * len(self.layout.scenario.filters)
+                calls.append(must(link_steps.open_link, *joiner_first))
         return tuple(calls)
+
+    def subscriber_calls(
+        self, action: str, arguments: dict[str, str], client: Subscriber
+    ) -> list[AbstractStep]:
+        """Return the abstract steps for an action of the subscriber, which is in state `client`."""
+        steps = subscriber_steps
+        match action:
+            case "attach" if client.broker is not None:
+                return [must(steps.attach, arguments["to"])]
+            case "attach":
+                calls = [must(steps.attach_first, arguments["to"])]
+                if self.filter in client.asked:  # f counts as wanted again once its SUB is sent
+                    calls[:0] = [must(steps.change_while_away, h) for h in (True, False)]
+                kinds = [SUB if f == self.filter else OMITS for f in client.wants]
+                return calls + [must(steps.send_first, k) for k in kinds]
+            case "detach":
+                return departure()
+            case "subscribe" | "unsubscribe" if client.broker is not None:
+                is_about_f = arguments["filter"] == self.filter
+                wants = action == "subscribe"
+                if not client.attached:
+                    return [must(steps.change_while_away, wants)] if is_about_f else []
+                if client.sent == 0:  # it has never had a filter while attached, so this is a SUB
+                    return [must(steps.send_first, SUB if is_about_f else OMITS)]
+                return [must(steps.change_f, wants) if is_about_f else must(steps.change_another)]
+        return []
 
     def action_calls(
         self, action: str, arguments: dict[str, str], message: object
     ) -> list[AbstractStep]:
-        """Return the abstract steps for an action, apart from its changes to the overlay."""
-        is_about_subscriber = arguments.get("subscriber") == self.subscriber
+        """Return the abstract steps for any other action, apart from its changes to the overlay."""
         match action:
             case "deliver":
                 return self.receipt_calls(arguments["from"], arguments["to"], message)
             case "return":
                 copies = self.copies(arguments["from"], [message])
-                return [AbstractStep(protocol.take_back, (arguments["to"],))] * copies
-            case "attach" if is_about_subscriber:
-                steps = [protocol.attach, protocol.receive_mig]
-                return [
-                    AbstractStep(step, (arguments["to"],))
-                    for step in steps[: 1 + self.layout.instant]
-                ]
-            case "detach" if is_about_subscriber:
-                leaving = self.at_any_broker(protocol.detach)
-                return leaving + self.at_any_broker(protocol.notice_departure)
+                return [must(routing_steps.take_back, arguments["to"])] * copies
             case "crash":
-                steps = [protocol.detach, protocol.notice_departure]
-                return [
-                    AbstractStep(step, (arguments["broker"],), is_optional=True) for step in steps
-                ]
+                return departure(arguments["broker"])
             case "notice" if "broker" in arguments and arguments["to"] == self.subscriber:
-                return [AbstractStep(protocol.notice_departure, (arguments["broker"],))]
+                return [must(routing_steps.notice_departure, arguments["broker"])]
             case "notice" if "broker" in arguments and arguments["to"] in self.layout.broker:
-                return [
-                    AbstractStep(protocol.notice_failure, (arguments["broker"], arguments["to"]))
-                ]
-            case "subscribe" | "unsubscribe" if is_about_subscriber:
-                return [CHANGE_FILTERS]
+                return [must(routing_steps.notice_failure, arguments["broker"], arguments["to"])]
             case "publish" if self.layout.instant and arguments["event"] == self.event:
-                return self.at_any_broker(protocol.publish)
+                # The action names no broker, and a failed link loses the event at once.
+                return [may(call.step) for call in self.publication(arguments["publisher"])]
         return []
 
     def receipt_calls(self, z: str, i: str, message: object) -> list[AbstractStep]:
         """Return the abstract steps for the receipt of a message from z at i."""
         if i not in self.layout.broker:
-            return [AbstractStep(protocol.deliver, (z,))] * self.copies(i, [message])
-        is_from_broker = z in self.layout.broker
-        match message:
-            case Turn(turned) if is_from_broker:
-                return [AbstractStep(protocol.receive_turn, (z, i))] * self.mentions(turned)
-            case BmigOnce() if is_from_broker:
-                return [AbstractStep(protocol.receive_bmig, (z, i))]
-            case PubFor() if is_from_broker:
-                return [AbstractStep(protocol.receive_pub, (z, i))] * self.copies(i, [message])
-            case Mig() if z == self.subscriber:
-                return [AbstractStep(protocol.receive_mig, (i,))]
-            case Pub(self.event) if not is_from_broker:
-                # The step is optional, since the event may match no filter. If it does match,
-                # `is_published` becomes true, which only this abstract step can explain.
-                return [AbstractStep(protocol.publish, (i,), is_optional=True)]
-        return []
+            if isinstance(message, m.Filters) and i == self.subscriber:
+                return self.answer(message.t, self.filter in message.filters)
+            return [must(routing_steps.deliver, z)] * self.copies(i, [message])
+        if z not in self.layout.broker:
+            if isinstance(message, m.Mig | m.Sub | m.Uns) and z == self.subscriber:
+                return [must(filter_steps.receive_request, i)]
+            is_the_event = isinstance(message, m.Pub) and message.event == self.event
+            return self.publication(z, i) if is_the_event else []
+        receipts = {
+            "turns": routing_steps.receive_turn,
+            "pubs": routing_steps.receive_pub,
+            "changes": filter_steps.receive_change,
+            "bsubs": filter_steps.receive_bsub,
+            "queries": filter_steps.receive_bquery,
+        }
+        calls = [must(link_steps.receive_bmig, z, i)] if isinstance(message, m.BmigOnce) else []
+        for variable, key, count in self.message_facts(z, i, message):
+            if variable in receipts:
+                calls += [must(receipts[variable], *key)] * count
+        return calls
 
-    def at_any_broker(self, step: Step) -> list[AbstractStep]:
-        return [AbstractStep(step, (i,), is_optional=True) for i in self.layout.broker]
+    def answer(self, *reply: object) -> list[AbstractStep]:
+        """Return the steps that receive FILTERS. Each other filter may need a request too."""
+        others = [may(subscriber_steps.change_another)] * (len(self.layout.scenario.filters) - 1)
+        return [*others, must(subscriber_steps.receive_filters, *reply), *others]
+
+    def publication(self, publisher: str, *broker: Node) -> list[AbstractStep]:
+        """Return the steps in which a broker gets the event from its publisher."""
+        assert self.event is not None
+        matching = self.layout.rules.matching[self.event]
+        calls = []
+        if self.filter in matching and publisher != self.subscriber:  # its own is never owed
+            calls.append(must(routing_steps.publish_match_of_f, *broker))
+        if len(matching) > len(calls):  # the broker may have another filter that matches
+            calls.append(may(routing_steps.publish, *broker))
+        return calls
+
+    def outcomes(
+        self, state: State, calls: Sequence[AbstractStep], made: Calls = ()
+    ) -> Iterator[tuple[State, Calls]]:
+        """Yield each state that `calls` can lead to, without its history, and the steps taken."""
+        if not calls and self.layout.instant:
+            calls = self.instant_calls(state)
+        if not calls:
+            yield without_history(state), made
+            return
+        first, *rest = calls
+        if first.is_optional:  # skip its repetitions too, or they would give the same outcomes
+            yield from self.outcomes(state, [*dropwhile(lambda call: call == first, rest)], made)
+        for call in first.enabled(state):
+            yield from self.outcomes(call.step.after(state, *call.arguments), rest, (*made, call))
+
+    def instant_calls(self, state: State) -> list[AbstractStep]:
+        """Return the next receipt on the subscriber's link. A real step empties an instant link."""
+        if state.replies:
+            return self.answer()
+        if state.handled < state.sent:
+            return [must(filter_steps.receive_request, state.at)]
+        return [must(routing_steps.deliver, state.at)] if state.last_hop[state.at] else []
 
     # ---- conclusions -----------------------------------------------------------------------------
 
@@ -280,40 +458,67 @@ class View:
         """Return why `state` does not match the real, quiescent state `vector`, or None if it does.
 
         The abstract `state` must be quiescent too. If the subscriber is attached in `vector`, it
-        must be attached in `state`.
+        must be attached in `state`. And the abstract protocol must be able to record all that
+        `spec/rest.py` records, even at a last rest, whose record no move would store.
         """
-        for step, brokers in protocol.pending(state):
-            call = AbstractStep(step, brokers)
+        if not protocol.is_quiescent(state) or state.half_open or state.deserted:
+            call = AbstractStep(*next(protocol.pending(state)))
             return f"nothing is in flight, but the abstract protocol still expects {call}"
         client: Any = vector[self.layout.subscriber[self.subscriber]]
-        if client.attached and not state.attached[client.broker]:
+        if client.attached and state.at != client.broker:
             return f"{client.me} is attached to {client.broker}, which does not know that"
+        overlay: Any = vector[self.layout.overlay]
+        rested = self.facts(self.subscriber, self.layout.rested(client, overlay))
+        for variable, i, _ in rested:
+            if variable == "must" and not (state.must[i] or protocol.must_know.guard(state, i)):
+                return f"this rest obliges {i} to know {self.filter}, but no abstract rest would"
+            if variable == "gone" and not (state.gone or protocol.is_gone.guard(state)):
+                return f"{self.filter} is gone after this rest, but after no abstract rest"
         return None
 
     def differences(self, found: State, expected: State) -> list[str]:
         """Return a line for each value that differs between two abstract states."""
         lines = []
-        for variable, declared in VARIABLES.items():
+        for variable, meaning in MEANINGS.items():
             actual = entries(found, variable)
             wanted = entries(expected, variable)
             for key in sorted({*actual, *wanted}):
                 if actual[key] != wanted[key]:
-                    meaning = MEANINGS[variable].format(*key, s=self.subscriber, e=self.event)
-                    is_now = self.show(actual[key], declared["default"])
-                    should_be = self.show(wanted[key], declared["default"])
-                    lines.append(f"{meaning}: {is_now}, but should be {should_be}")
+                    keys = map(self.show_key, VARIABLES[variable]["keys"], key)
+                    text = meaning.format(*keys, s=self.subscriber, e=self.event, f=self.filter)
+                    is_now = self.show(variable, actual[key])
+                    should_be = self.show(variable, wanted[key])
+                    lines.append(f"{text}: {is_now}, but should be {should_be}")
         return lines
 
-    def show(self, value: object, default: object) -> str:
-        if isinstance(default, bool) and value in (False, True):
+    def show_key(self, letter: str, key: Any) -> str:
+        if letter == "h":
+            return f"{'with' if key else 'without'} {self.filter}"
+        return KIND_MEANINGS[key].format(f=self.filter) if letter == "k" else str(key)
+
+    def show(self, variable: str, value: object) -> str:
+        if variable == "up":
+            return self.show_key("k", value)
+        if (variable, value) in (("bmig", NONE), ("at", LOST), ("claim", 0)):
+            return "none"
+        if isinstance(VARIABLES[variable]["default"], bool) and value in (False, True):
             return "true" if value else "false"
         return {LOST: "lost", SUBSCRIBER: self.subscriber}.get(str(value), str(value))
 
 
-def entries(state: State, variable: str) -> Table[tuple[Node, ...], object]:
-    """Return a variable's values by tuple of brokers, whatever its arity."""
+def departure(*broker: Node) -> list[AbstractStep]:
+    """Return the steps in which the subscriber loses its link to a broker, if it has that link.
+
+    A scenario has no late requests. Depending on its settings, the broker notices at once.
+    """
+    steps = subscriber_steps.detach, routing_steps.lose_late, routing_steps.notice_departure
+    return [may(step, *broker) for step in steps]
+
+
+def entries(state: State, variable: str) -> Table[tuple[Any, ...], object]:
+    """Return a variable's values by tuple of keys, even if it has one key or none."""
     value = getattr(state, variable)
-    table: Table[tuple[Node, ...], object] = Table(VARIABLES[variable]["default"])
+    table: Table[tuple[Any, ...], object] = Table(VARIABLES[variable]["default"])
     for key, item in value.items() if isinstance(value, Table) else [((), value)]:
         table[key if isinstance(key, tuple) else (key,)] = item
     return table

@@ -2,15 +2,15 @@
 
 The proof about that model, the *abstract protocol*, carries over to a real execution if:
 
-* its first state maps to an abstract initial state;
+* its first state maps to an abstract state that satisfies the invariant;
 * each real step maps to the abstract steps that `abstraction.py` lists for it, possibly none;
-* each quiescent state maps to a quiescent abstract state; and
+* each quiescent state maps to a quiescent abstract state, which owes as much; and
 * the real properties follow from the abstract ones. To test this, the search checks the real
   properties directly. That also covers details that the model omits, such as routing entries.
 
-Termination carries over under two more conditions. No protocol step maps to a change of topology
-(`MOBILITY`). And the steps that the termination proof ignores, such as the exchange of filters,
-cannot repeat forever.
+Termination carries over under two more conditions. A node's step maps to no abstract move that
+could raise the measure (`lowers_measure`). And the steps that map to no abstract step, such as
+heartbeats or a variant's own messages, cannot repeat forever.
 
 This is a search, not a proof.
 """
@@ -19,9 +19,10 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from functools import partial
+from itertools import product
 from operator import getitem
 from typing import Any
 
@@ -43,17 +44,14 @@ from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.readings import PRINTED, Readings
 
-from .abstraction import AbstractStep, Fact, View, abstract_state
-from .protocol import MOBILITY, STEPS
-from .scenarios import (
-    all_scenarios,
-    configurations,
-    known_subscribers,
-    quick_scenarios,
-    why_skipped,
-)
+from .abstraction import Calls, Fact, View, abstract_state
+from .filter_steps import receive_late
+from .invariant import is_initial
+from .protocol import STEPS
+from .routing_steps import publish, publish_match_of_f
+from .scenarios import all_scenarios, configurations, quick_scenarios, why_skipped
 from .state import Node, State
-from .theorems import is_initial
+from .subscriber_steps import change_another, omit_list, receive_filters
 
 # The real properties that correspond to the theorems. well-formed is added, since it checks that
 # the routing entries agree with the next hops.
@@ -68,8 +66,8 @@ PROPERTIES = (
 )
 TERMINATION = "eventual-quiescence"
 MAX_STATES = 500_000  # per search; a variant may have infinitely many
-
-Calls = tuple[AbstractStep, ...]
+# Only the server's client omits lists, and only the server reads a connection that was left.
+UNREACHABLE = (omit_list, receive_late)
 
 
 @dataclass(frozen=True)
@@ -150,7 +148,7 @@ class Numbering(dict[Any, int]):
 
 
 class AbstractGraph:
-    """The abstract states and steps seen so far, shared by all scenarios with the same brokers."""
+    """The abstract states and steps seen so far, shared by scenarios of the same shape."""
 
     def __init__(self, brokers: Sequence[Node], exercised: Counter[str]) -> None:
         self.brokers = brokers
@@ -158,9 +156,10 @@ class AbstractGraph:
         self.states: list[State] = []
         self.ids: dict[Hashable, int] = {}
         self.facts = Numbering()  # numbers the tuple of facts of one node or channel
-        self.sequences = Numbering()  # numbers the abstract steps of one real step
+        self.sequences = Numbering()  # numbers a real step's calls, and if it must make progress
         self.images: dict[tuple[int, ...], int] = {}  # the facts of all slots -> their state
         self.matched: set[tuple[int, int, int]] = set()  # transitions known to be valid
+        self.initial: set[int] = set()  # states known to satisfy the invariant
 
     def image(self, facts: tuple[int, ...]) -> int:
         """Return the index of the abstract state for `facts`, the ids of each slot's `Fact`s."""
@@ -173,33 +172,34 @@ class AbstractGraph:
                 self.states.append(state)
         return self.images[facts]
 
-    def matches(self, transition: tuple[int, int, int]) -> bool:
+    def matches(self, view: View, transition: tuple[int, int, int]) -> bool:
         """Return whether the abstract protocol allows `transition`: the ids (source, steps,
         target).
         """
         if transition in self.matched:
             return True
         source, sequence, target = transition
-        for state, made in outcomes(self.states[source], self.sequences.items_by_number[sequence]):
+        calls, must_end = self.sequences.items_by_number[sequence]
+        for state, made in view.outcomes(self.states[source], calls):
             if state == self.states[target]:
+                assert lowers_measure(made) or not must_end, made
                 self.matched.add(transition)
                 self.exercised.update(call.step.name for call in made)
                 return True
         return False
 
 
-def outcomes(state: State, calls: Calls, made: Calls = ()) -> Iterator[tuple[State, Calls]]:
-    """Yield each state that the abstract steps `calls` can lead to, with the steps taken.
+def lowers_measure(made: Calls) -> bool:
+    """Return whether the termination proof covers these abstract steps, taken as one real step.
 
-    An optional step may be skipped.
+    The proof exempts all moves except two kinds: the publication, and the requests about other
+    filters that answer one FILTERS.
     """
-    for position, call in enumerate(calls, 1):
-        if call.step.guard(state, *call.brokers):
-            successor = call.step.after(state, *call.brokers)
-            yield from outcomes(successor, calls[position:], (*made, call))
-        if not call.is_optional:
-            return
-    yield state, made
+    steps = [call.step for call in made]
+    covered = [publish, publish_match_of_f]
+    if steps.count(receive_filters) == 1:
+        covered.append(change_another)
+    return all(step in covered for step in steps if step.is_move)
 
 
 class RefinementSearch(MemoizedSearch):
@@ -212,10 +212,12 @@ class RefinementSearch(MemoizedSearch):
         self.system = system
         self.overlay = layout.overlay
         self.abstract = graph
-        events: list[str | None] = [event.name for event in layout.scenario.events]
-        self.views = [
-            View(layout, s, e) for s in known_subscribers(layout.scenario) for e in events or [None]
-        ]
+        events: list[Any] = [event.name for event in layout.scenario.events] or [None]
+        filters: list[Any] = [name for name, _ in layout.scenario.filters] or [None]
+        self.views = [View(layout, *each) for each in product(layout.subscriber, events, filters)]
+        # For each step, the slot of the subscriber that it names, if any.
+        slots: dict[Any, int] = dict(layout.subscriber)
+        self.actors = [slots.get(dict(step.arguments).get("subscriber")) for step in model.steps]
         # `facts[view][slot]` maps the id of a slot's value to the number of its abstract facts.
         self.facts = [
             [ValueCache(partial(self.number_facts, view, slot)) for slot in layout.names]
@@ -244,7 +246,7 @@ class RefinementSearch(MemoizedSearch):
             transitions = [*zip(self.images[i], sequences, self.images[target], strict=True)]
             if not matched.issuperset(transitions):
                 for view, transition in zip(self.views, transitions, strict=True):
-                    if not self.abstract.matches(transition):
+                    if not self.abstract.matches(view, transition):
                         self.fail(
                             (*self.path(i)[1], step), "step", *self.explain(view, *transition)
                         )
@@ -259,29 +261,39 @@ class RefinementSearch(MemoizedSearch):
     def map_step(self, index: int, before: Row, after: Row) -> tuple[int, ...]:
         """Translate a real step into abstract steps, and return the ids of those sequences.
 
-        There is one sequence for each view, a (subscriber, event) pair.
+        There is one sequence for each view.
         """
         step = self.model.steps[index]
         takes = step.footprint.takes
         channel = None if takes is None else before[takes]
-        key = index, channel, before[self.overlay], after[self.overlay]
+        actor = self.actors[index]
+        key = (
+            index,
+            channel,
+            None if actor is None else before[actor],
+            before[self.overlay],
+            after[self.overlay],
+        )
         if key not in self.sequences:
             values: list[Any] = self.values
             message = None if channel is None else values[channel][0]
             overlays = values[before[self.overlay]], values[after[self.overlay]]
-            calls = [view.calls(step, message, *overlays) for view in self.views]
-            # The termination proof requires that a node's step never maps to a change of topology.
-            # Heartbeats are exempt, since they can really change the links.
-            if step.kind.is_node_step and overlays[0].links == overlays[1].links:
-                assert not any(call.step in MOBILITY for sequence in calls for call in sequence)
-            self.sequences[key] = tuple(self.abstract.sequences[sequence] for sequence in calls)
+            client = None if actor is None else values[before[actor]]
+            # Termination is proved only once the links stop changing, and a heartbeat is a node's
+            # step that can change them.
+            must_end = step.kind.is_node_step and overlays[0].links == overlays[1].links
+            self.sequences[key] = tuple(
+                self.abstract.sequences[view.calls(step, message, client, *overlays), must_end]
+                for view in self.views
+            )
         return self.sequences[key]
 
     def check_initial_state(self) -> None:
         for view, image in zip(self.views, self.images[0], strict=True):
-            if not is_initial(self.abstract.states[image]):
-                problem = f"For {view}, the first state is not an abstract initial state."
+            if image not in self.abstract.initial and not is_initial(self.abstract.states[image]):
+                problem = f"For {view}, the first state breaks the abstract invariant."
                 self.fail((), "initial state", problem)
+            self.abstract.initial.add(image)
 
     def check_quiescence(self, i: int) -> None:
         vector = self.state(self.states[i])
@@ -292,10 +304,10 @@ class RefinementSearch(MemoizedSearch):
     def explain(self, view: View, source: int, sequence: int, target: int) -> tuple[str, list[str]]:
         """Describe how a real step's result differs from the closest abstract result."""
         states = self.abstract.states
-        calls = self.abstract.sequences.items_by_number[sequence]
+        calls, _ = self.abstract.sequences.items_by_number[sequence]
         candidates = [
             (view.differences(states[target], expected), made)
-            for expected, made in outcomes(states[source], calls)
+            for expected, made in view.outcomes(states[source], calls)
         ]
         if not candidates:
             required = ", ".join(str(call) for call in calls if not call.is_optional)
@@ -332,7 +344,7 @@ class RefinementCheck:
     deadline: float | None
     observe: Callable[[str], None]
     result: Refinement = field(default_factory=Refinement)
-    graphs: dict[Sequence[Node], AbstractGraph] = field(default_factory=dict)
+    graphs: dict[Hashable, AbstractGraph] = field(default_factory=dict)
 
     def run(self, scenarios: Iterable[Sequence[ScenarioConfig]]) -> None:
         """Check each configuration of each scenario, up to the first mismatch. Raises Undecided."""
@@ -356,9 +368,10 @@ class RefinementCheck:
 
     def search(self, system: ScenarioSystem, model: Model, layout: Any) -> Mismatch | None:
         brokers = tuple(layout.broker)
-        if brokers not in self.graphs:
-            self.graphs[brokers] = AbstractGraph(brokers, self.result.exercised)
-        search = RefinementSearch(system, model, layout, self.graphs[brokers])
+        shape = brokers, layout.instant, len(layout.scenario.filters)  # all that `outcomes` reads
+        if shape not in self.graphs:
+            self.graphs[shape] = AbstractGraph(brokers, self.result.exercised)
+        search = RefinementSearch(system, model, layout, self.graphs[shape])
         try:
             exploration = search.explore(partial(self.report_progress, system.name))
         except (AttributeError, LookupError, TypeError, ValueError) as error:
@@ -423,7 +436,7 @@ def check_refinement(
         result.unfinished = str(error)
         return result
     result.unfinished = None
-    unused = [step.name for step in STEPS if step.name not in result.exercised]
+    unused = [s.name for s in STEPS if s.name not in result.exercised and s not in UNREACHABLE]
     if unused and result.mismatch is None:
         result.unfinished = f"no scenario takes these abstract steps: {', '.join(unused)}"
     return result

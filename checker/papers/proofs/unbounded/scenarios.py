@@ -15,7 +15,6 @@ from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
 from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.model.papers.scenario import Scenario, parse_scenario
-from roamcheck.spec.messages import SubscriberId
 from roamcheck.spec.readings import PRINTED, REPAIRED, Readings
 
 QUICK = (
@@ -36,7 +35,19 @@ QUICK = (
     "figure-1b-settled",
     "crash-durable",
     "merge-below-a-crash",
-    # Filters that change, which must leave next hops and events alone
+    # Brokers that have yet to learn of a subscriber
+    "brief-visit-then-merge",
+    "client-to-fresh-partition",
+    "late-joiner",
+    "moves-to-a-joining-broker",
+    "stranger-then-merge",
+    "three-trees-two-merges",
+    "two-brokers-subscribe",
+    # Filters that change
+    "empty-handed-move",
+    "retaken-then-merge",
+    "returns-without-filters",
+    "subscribe-then-unsubscribe",
     "branch-cut-off-unsubscribes",
     "cut-off-while-subscribing",
     "event-returns-after-unsubscribe",
@@ -61,7 +72,7 @@ ENUMERATED = space.EnumerationBounds(
 
 def own_scenarios() -> Iterator[Scenario]:
     """Yield the scenarios that lie beside this module."""
-    for name in ("flapping-link.toml", "stale-filters.toml", "tour.toml"):
+    for name in ("first-subs-race.toml", "flapping-link.toml", "stale-filters.toml", "tour.toml"):
         text = (resources.files(__package__) / name).read_text(encoding="utf-8")
         yield parse_scenario(text, where=name)
 
@@ -93,17 +104,10 @@ def configurations(
         yield make_config(scenario, protocol=variant or REPAIRED, reading=changed, world=world)
 
 
-def known_subscribers(scenario: Scenario) -> list[SubscriberId]:
-    """Return the subscribers whose filters all brokers have at the start."""
-    if not scenario.settled or len(scenario.leaders) > 1:
-        return []
-    return [SubscriberId(s.name) for s in scenario.subscribers if s.at and s.filters]
-
-
 def why_skipped(config: ScenarioConfig) -> str | None:
     """Return why the scenario is outside the assumptions or too large, or None."""
-    if not known_subscribers(config.scenario):
-        return "no subscriber is known to all brokers at the start"
+    if not config.scenario.subscribers:
+        return "it has no subscriber"
     return why_too_faulty(config) or ("too large" if config.scenario.name in TOO_LARGE else None)
 
 

@@ -1,52 +1,71 @@
-"""Run the proof's simplified protocol once, to show that the theorems are not vacuous.
+"""Run the abstract protocol once, to show that the theorems are not vacuous.
 
-A theorem whose conditions can never hold would prove nothing. This run starts in an initial state,
+A theorem whose conditions can never hold would prove nothing. This run starts in the initial state,
 takes every kind of step, and ends quiescent with the subscriber attached. So the invariant, each
 step's guard and the theorems' other conditions can all hold.
 """
 
 from __future__ import annotations
 
-from .invariant import broken_conjuncts
-from .protocol import STEPS, attach, change_filters, detach, fail_link, open_link, pending, publish
-from .state import Node, State, Step
-from .theorems import is_initial
+from collections.abc import Iterable, Iterator
 
-Action = tuple[Step, tuple[Node, ...]]
+from . import subscriber_steps as subscriber
+from .invariant import broken_conjuncts
+from .link_steps import fail_link, open_link
+from .protocol import STEPS, Action, is_gone, is_quiescent, must_know, pending
+from .routing_steps import lose_late, publish, publish_match_of_f
+from .state import SUB, State
 
 BROKERS = ("b1", "b2", "b3")
-# The protocol runs until it is quiescent after each group of moves.
-MOVES: tuple[tuple[Action, ...], ...] = (
-    ((attach, ("b1",)), (open_link, ("b2", "b1")), (open_link, ("b3", "b2"))),
-    (
-        (publish, ("b3",)),
-        (fail_link, ("b3", "b2")),
-        (open_link, ("b3", "b1")),
-        (detach, ("b1",)),
-        (attach, ("b2",)),
-        (change_filters, ()),
-    ),
+SETTLE = None  # in a script: take steps other than moves, until none is enabled
+SCRIPT: tuple[Action | None, ...] = (
+    (subscriber.attach_first, ("b1",)),
+    (subscriber.send_first, (SUB,)),
+    (open_link, ("b2", "b1")),
+    (open_link, ("b3", "b2")),
+    SETTLE,
+    # The event is owed. Its link fails, and the subscriber leaves two requests behind.
+    (must_know, ("b3",)),
+    (publish_match_of_f, ("b3",)),
+    (fail_link, ("b3", "b2")),
+    (subscriber.change_another, ()),
+    (subscriber.change_another, ()),
+    (subscriber.omit_list, ()),
+    (subscriber.detach, ("b1",)),
+    (subscriber.attach, ("b2",)),
+    SETTLE,
+    # The subscriber drops f, and b3 learns that at a merge.
+    (subscriber.change_f, (False,)),
+    (subscriber.detach, ("b2",)),
+    (lose_late, ("b2",)),
+    (subscriber.change_while_away, (False,)),
+    (subscriber.attach, ("b1",)),
+    SETTLE,
+    (open_link, ("b1", "b3")),
+    SETTLE,
+    (is_gone, ()),
 )
-SUMMARY = "a broker migrates and the subscriber moves while the event is in flight; it arrives once"
+SUMMARY = "an owed event arrives once, across two moves, a partition and late requests"
+
+
+def play(state: State, script: Iterable[Action | None]) -> Iterator[Action]:
+    """Execute a script on `state`, and yield each step once it is taken."""
+    for entry in script:
+        actions = [entry] if entry else iter(lambda: next(pending(state), None), None)
+        for step, arguments in actions:
+            assert step.guard(state, *arguments)
+            step.effect(state, *arguments)
+            yield step, arguments
 
 
 def example_run() -> list[Action]:
     """Execute the run from three brokers without links, and return its steps."""
     state = State(BROKERS)
-    actions: list[Action] = []
-
-    def take(step: Step, brokers: tuple[Node, ...]) -> None:
-        assert step.guard(state, *brokers)
-        step.effect(state, *brokers)
+    actions = []
+    for action in play(state, SCRIPT):
         assert not broken_conjuncts(state)
-        actions.append((step, brokers))
-
-    assert is_initial(state)
-    for group in MOVES:
-        for move in group:
-            take(*move)
-        while action := next(pending(state), None):
-            take(*action)
-    assert state.received == 1
-    assert {step for step, _ in actions} == set(STEPS)
+        actions.append(action)
+    assert is_quiescent(state)
+    assert (state.owed, state.received) == (True, 1)
+    assert {publish, *(step for step, _ in actions)} == set(STEPS)  # `publish_match_of_f` calls it
     return actions

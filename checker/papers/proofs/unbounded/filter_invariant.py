@@ -26,12 +26,12 @@ def is_well_formed(s: State, t: int, k: int, previous: int) -> bool:
     if k == MIG:
         return t == previous + 1 and t > s.first
     if t <= s.first:
-        return k == SUB or k == OMITS or (k == UNS and t == 1)
+        return k in (SUB, OMITS) or (k == UNS and t == 1)
     return SUB <= k <= OMITS and t <= s.last
 
 
 def adds_f(k: int) -> bool:
-    return k == SUB or k == LISTS
+    return k in (SUB, LISTS)
 
 
 def keeps_f(t: int, k: int, listed: int) -> bool:
@@ -126,7 +126,7 @@ def last_word_is_true(s: State) -> bool:
     def is_true(t: int, k: int) -> bool:
         if t == s.told:
             return k == (SUB if s.wants else UNS)
-        return t < s.told or k == MIG or k == OMITS or (k == LISTS and s.wants)
+        return t < s.told or k in (MIG, OMITS) or (k == LISTS and s.wants)
 
     return every_request(s, is_true)
 

@@ -10,7 +10,7 @@ from .state import LISTS, MIG, OMITS, SUB, SUBSCRIBER, UNS, Node, State, Table, 
 
 def applied(k: int, h: bool) -> bool:
     """Return whether a broker has f after a change of kind k. h says whether it had f before."""
-    return k == SUB or k == LISTS or (h and k != UNS)
+    return k in (SUB, LISTS) or (h and k != UNS)
 
 
 def flood(s: State, table: Table[Any, int], i: Node, z: Node, t: int, *rest: int) -> None:

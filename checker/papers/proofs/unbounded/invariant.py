@@ -3,15 +3,8 @@
 from __future__ import annotations
 
 from .filter_invariant import FILTERS, VERSIONS
-from .late_invariant import LATE, late_numbers_are_older
-from .routing_invariant import (
-    ARROWS,
-    COPIES,
-    EVENT,
-    HOMES,
-    LINKS,
-    owed_event_is_matched,
-)
+from .late_invariant import LATE
+from .routing_invariant import ARROWS, COPIES, EVENT, HOMES, LINKS
 from .state import SUB, Condition, State
 
 Conjuncts = tuple[Condition, ...]
@@ -19,14 +12,12 @@ Conjuncts = tuple[Condition, ...]
 # Each row has some conjuncts, and the others that their proof needs. Z3 is much faster, and depends
 # less on its seed, if it is not given the whole invariant.
 GROUPS: tuple[tuple[Conjuncts, Conjuncts], ...] = (
-    (LINKS, VERSIONS + LATE[:1]),
-    (VERSIONS + LATE[:2], LINKS),
-    (FILTERS + LATE[2:], (*VERSIONS, *LATE[:2], *LINKS, *HOMES)),
-    ((*HOMES, late_numbers_are_older), VERSIONS + LATE[:2] + LINKS),
-    (ARROWS, VERSIONS + LATE[:2] + LINKS),
+    (VERSIONS + LINKS, LATE),
+    (FILTERS + LATE, VERSIONS + LINKS + HOMES),
+    (HOMES, VERSIONS + LINKS + LATE),
+    (ARROWS, VERSIONS + LINKS + LATE),
     (COPIES, ()),
-    (EVENT, LINKS + COPIES[:1]),
-    ((owed_event_is_matched,), VERSIONS + FILTERS),
+    (EVENT, VERSIONS + LINKS + LATE + FILTERS + COPIES),
 )
 INVARIANT = tuple(conjunct for conjuncts, _ in GROUPS for conjunct in conjuncts)
 

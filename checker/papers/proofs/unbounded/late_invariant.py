@@ -60,7 +60,7 @@ def late_requests_respect_rests(s: State) -> bool:
 
 
 def late_numbers_are_older(s: State) -> bool:
-    """A late request makes a home again, whose number must be unique and lose to the true home's."""
+    """A late request makes a home, whose number must be unique and lose to the true home's."""
 
     def is_apart(x: Node, y: Node) -> bool:
         return s.end[x] < s.arrival[y] or (s.at != y and s.arrival[y] <= s.read[x])
@@ -75,4 +75,5 @@ LATE = (
     late_requests_are_well_formed,
     unlisted_changes_follow_their_base,
     late_requests_respect_rests,
+    late_numbers_are_older,
 )

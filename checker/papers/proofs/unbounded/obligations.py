@@ -13,10 +13,10 @@ import z3
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.checker.support.interrupts import check_interrupt
 
-from .invariant import INVARIANT, Condition, name_of
+from .invariant import GROUPS, INVARIANT, name_of
 from .protocol import STEPS
-from .state import State, Step
-from .terms import AXIOM, arbitrary_state, are_brokers, formula, nodes, paths, restater
+from .state import BROKER_NAMES, VARIABLES, Condition, State, Step, names
+from .terms import AXIOM, arbitrary_state, are_brokers, formula, restater, symbols
 
 # The limits of successive attempts at one obligation. They are in Z3's own units of work, so that
 # no verdict depends on the machine's load. An unlucky choice of quantifier instances can multiply
@@ -40,39 +40,44 @@ def holds(condition: Condition) -> z3.BoolRef:
 
 
 def parameters(step: Step) -> list[Any]:
-    return nodes(*"abc"[: step.arity])
+    """Return symbolic arguments for a step. Its brokers are x and y, as in the key of a channel."""
+    brokers = iter("xy")
+    letters = [next(brokers) if name in BROKER_NAMES else name for name in names(step.effect)]
+    return symbols(letters, "step")
 
 
 def is_enabled(step: Step) -> z3.BoolRef:
-    brokers = parameters(step)
-    return z3.And(are_brokers(*brokers), formula(step.guard, arbitrary_state(), *brokers))
+    arguments = parameters(step)
+    return z3.And(are_brokers(*arguments), formula(step.guard, arbitrary_state(), *arguments))
 
 
-def transitions(step: Step) -> Iterator[tuple[z3.BoolRef, State]]:
-    """Yield the condition and the successor of each path of a step from `arbitrary_state()`.
-
-    The step's brokers are `nodes("a", "b")`.
-    """
-    before = arbitrary_state()
-    brokers = parameters(step)
-    guard = is_enabled(step)
-    for condition, after in paths(lambda: step.after(before, *brokers)):
-        yield z3.And(guard, condition), after
+def initialize(s: State) -> None:
+    """Give each variable of a symbolic state its default."""
+    for name, declared in VARIABLES.items():
+        if declared["keys"]:
+            getattr(s, name)[()] = declared["default"]
+        else:
+            setattr(s, name, declared["default"])
 
 
-def preservation(
-    steps: Sequence[Step] = STEPS, invariant: Sequence[Condition] = INVARIANT
-) -> Iterator[Obligation]:
+def induction() -> Iterator[Obligation]:
+    """Yield the obligations that the invariant holds initially and after every step."""
+    invariant = z3.And([*map(holds, INVARIANT)])
+    yield Obligation("the invariant holds initially", [], restater(initialize)(invariant))
+    yield from preservation()
+
+
+def preservation(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:
     """Yield an obligation for each step and each conjunct of the invariant that it can affect."""
-    conjuncts = [holds(conjunct) for conjunct in invariant]
     for step in steps:
-        cases = [(path, restater(after)) for path, after in transitions(step)]
-        for conjunct, before in zip(invariant, conjuncts, strict=True):
-            restated = [(path, restate(before)) for path, restate in cases]
-            goals = [z3.Implies(path, after) for path, after in restated if not after.eq(before)]
-            if goals:
-                name = f"{step.name} preserves: {name_of(conjunct)}"
-                yield Obligation(name, conjuncts, z3.And(goals))
+        guard = is_enabled(step)
+        restate = restater(step.effect, *parameters(step))
+        for conjuncts, needed in GROUPS:
+            premises = [*map(holds, conjuncts + needed), guard]
+            for conjunct in conjuncts:
+                goal = restate(holds(conjunct))
+                if not goal.eq(holds(conjunct)):
+                    yield Obligation(f"{step.name} preserves: {name_of(conjunct)}", premises, goal)
 
 
 def decide(obligation: Obligation, seconds: float | None = None) -> z3.CheckSatResult:

@@ -6,7 +6,7 @@ brokers, so the graph need not be a tree. The steps are in the `*_steps.py` file
 numbers refer to the pseudocode in `spec/repaired/`. This file adds the rests, and lists all steps.
 
 The steps also run on symbolic values. They may branch, compare, add and subtract. They may not loop
-over brokers (`State` has methods for that), or apply `is`, `in` or a hash to a value of the state.
+over brokers (`State` has methods for that), or apply `is` or a hash to a value of the state.
 """
 
 from __future__ import annotations

@@ -210,4 +210,4 @@ HOMES = (
     homes_have_distinct_numbers,
 )
 COPIES = (copies_are_counted, at_most_one_copy, at_least_one_copy)
-EVENT = (copies_travel_on_links, queued_only_without_route)
+EVENT = (copies_travel_on_links, queued_only_without_route, owed_event_is_matched)

@@ -29,8 +29,7 @@ def turn(s: State, i: Node, z: Node, t: int) -> None:  # l.1
     elif y == SUBSCRIBER and t <= s.arrival[i]:  # l.3
         send_turn(s, i, z, s.arrival[i])  # l.4
     else:
-        s.next_hop[i] = z  # l.5
-        s.arrival[i] = t if z == SUBSCRIBER else 1
+        s.next_hop[i], s.arrival[i] = z, t if z == SUBSCRIBER else 1  # l.5
         if is_broker(y):
             send_turn(s, i, y, t)  # l.6
         s.run(flush, i)  # l.7
@@ -49,7 +48,7 @@ def flush(s: State, i: Node) -> None:  # l.8
 
 
 def take_claim(s: State, z: Node, i: Node, t: int) -> None:  # l.12
-    """Route through z if its message with version t is a claim. Of two claims, the joiner's wins."""
+    """Route through z if its version t is a claim. Of two claims, the joiner's wins."""
     if s.claim[z, i] == t:
         s.claim[z, i] = 0
         if not (s.version[i] > 0 and s.joiner[i, z]):  # l.13

@@ -11,7 +11,7 @@ from .state import LISTS, LOST, MIG, OMITS, SUB, UNS, Node, State, when
 def send(s: State, k: int) -> None:
     s.sent += 1
     s.up[s.sent] = k
-    if k == SUB or k == UNS:
+    if k in (SUB, UNS):
         s.told = s.sent
     if s.at == LOST:  # the subscriber has yet to notice that its link failed
         s.handled = s.sent
@@ -50,7 +50,7 @@ def attach_first(s: State, i: Node) -> None:
 
 
 def may_send_first(s: State, k: int) -> bool:
-    has_no_list = k == SUB or k == OMITS or (k == UNS and s.sent == 0)
+    has_no_list = k in (SUB, OMITS) or (k == UNS and s.sent == 0)
     return s.sent == s.first and s.handled == 0 and has_no_list
 
 
@@ -116,9 +116,11 @@ def receive_filters(s: State, t: int, h: bool, k: int) -> None:
     The requests that correct other filters are steps of `change_another`.
     """
     s.replies[t, h] -= 1
+    is_old = s.wants and 0 < t < s.last
+    needs_version = s.asked and t == 0  # since only a version creates routes
     if h != s.wants:
         send_change(s, True)
-    elif (s.wants and 0 < t < s.last) or (s.asked and t == 0):  # the list is right, but its version is old
+    elif is_old or needs_version:
         send_change(s, k == SUB)
     elif s.asked and not s.wants and k == UNS:  # neither side has any filter
         send_change(s, True)

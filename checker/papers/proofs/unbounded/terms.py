@@ -7,14 +7,15 @@ condition may mention a quantified variable. An infeasible path only adds a triv
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, TypeVar
 
 import z3
 
-from .state import LOST, SUBSCRIBER, VARIABLES, State
+from .state import BROKER_NAMES, LOST, SUBSCRIBER, VARIABLES, Node, State, names
 
 Result = TypeVar("Result")
 
@@ -125,96 +126,161 @@ def formula(condition: Callable[..., object], *arguments: object) -> z3.BoolRef:
     return z3.Or([path for path, is_true in cases if is_true])
 
 
-def are_brokers(*nodes: Term) -> z3.BoolRef:
-    return z3.And([to_z3(node) != other for node in nodes for other in CONSTANTS.values()])
+def are_brokers(*values: Term) -> z3.BoolRef:
+    """Return the formula that says that the nodes among `values` are brokers."""
+    nodes = [node for node in map(to_z3, values) if node.sort() == NODE]
+    return z3.And([node != other for node in nodes for other in CONSTANTS.values()])
 
 
-def nodes(*names: str) -> list[Any]:
-    """Return a symbolic node for each name, typed as Any so that it can be used as a `Node`."""
-    return [Term(z3.Const(name, NODE)) for name in names]
+def sort_of(letter: str) -> z3.SortRef:
+    """Return the type of a key or parameter, which its name gives (see `state.py`)."""
+    if letter in BROKER_NAMES:
+        return NODE
+    return z3.BoolSort() if letter == "h" else z3.IntSort()
+
+
+def symbols(letters: Iterable[str], prefix: str) -> list[Any]:
+    """Return a symbolic value for each letter, typed as Any to stand for a plain value."""
+    return [Term(z3.Const(f"{prefix}.{letter}", sort_of(letter))) for letter in letters]
 
 
 class SymbolicTable:
     """A table of unknown contents: an uninterpreted Z3 function, plus later assignments."""
 
-    def __init__(self, default: z3.FuncDeclRef) -> None:
+    def __init__(self, default: z3.FuncDeclRef, entry: z3.ExprRef | None = None) -> None:
         self.default = default
-        self.assignments: list[tuple[list[z3.ExprRef], z3.ExprRef]] = []
-
-    def at(self, *arguments: z3.ExprRef) -> z3.ExprRef:
-        value = self.default(*arguments)
-        for key, assigned in self.assignments:
-            is_key = z3.And([a == b for a, b in zip(arguments, key, strict=True)])
-            value = z3.If(is_key, assigned, value)
-        return value
+        self.entry = default(*_key(default)) if entry is None else entry  # the value at any key
 
     def __getitem__(self, key: object) -> Term:
-        return Term(self.at(*_arguments(key)))
+        return Term(z3.substitute_vars(self.entry, *_arguments(key)))
 
-    def __setitem__(self, key: object, value: object) -> None:
-        self.assignments.append((_arguments(key), to_z3(value)))
+    def __setitem__(self, prefix: object, value: object) -> None:
+        self.entry = z3.If(_starts_with(_key(self.default), prefix), to_z3(value), self.entry)
 
     def copy(self) -> SymbolicTable:
-        table = SymbolicTable(self.default)
-        table.assignments = list(self.assignments)
-        return table
+        return SymbolicTable(self.default, self.entry)
+
+
+@cache
+def _key(function: z3.FuncDeclRef) -> list[z3.ExprRef]:
+    """Return the free variables that stand for the key in `SymbolicTable.entry`."""
+    return [z3.Var(n, function.domain(n)) for n in range(function.arity())]
 
 
 def _arguments(key: object) -> list[z3.ExprRef]:
-    return [to_z3(node) for node in (key if isinstance(key, tuple) else (key,))]
+    return [to_z3(part) for part in (key if isinstance(key, tuple) else (key,))]
+
+
+def _starts_with(key: list[z3.ExprRef], prefix: object) -> z3.BoolRef:
+    return z3.And([a == b for a, b in zip(key, _arguments(prefix), strict=False)])
+
+
+def _contents(variable: object) -> z3.ExprRef:
+    return variable.entry if isinstance(variable, SymbolicTable) else to_z3(variable)
 
 
 _quantifier_depth: ContextVar[int] = ContextVar("depth", default=0)
 
 
+def _quantified(
+    condition: Callable[..., object], messages: Any = None
+) -> tuple[list[z3.ExprRef], z3.BoolRef, z3.BoolRef]:
+    """Return the variables, the range and the body of a quantifier."""
+    # The depth is part of each name, so that an inner quantifier captures no outer variable.
+    depth = _quantifier_depth.get()
+    bound = symbols(names(condition), str(depth))
+    in_range = are_brokers(*bound)
+    if messages is not None:
+        in_range = z3.And(in_range, to_z3(messages[tuple(bound)] != 0))
+    token = _quantifier_depth.set(depth + 1)
+    try:
+        return [to_z3(each) for each in bound], in_range, formula(condition, *bound)
+    finally:
+        _quantifier_depth.reset(token)
+
+
+def _is_receiver(table: SymbolicTable, condition: Callable[[Node], bool]) -> z3.BoolRef:
+    """Return the formula that says that the second part of the table's key meets the condition."""
+    (y,), _, body = _quantified(condition)
+    return z3.substitute(body, (y, _key(table.default)[1]))
+
+
 class SymbolicState(State):
-    """A state with any number of brokers."""
+    """A state with any number of brokers, and unbounded numbers."""
 
     def every(self, condition: Callable[..., object]) -> Any:
-        bound, in_range, body = _quantified(condition)
+        return self.every_in(None, condition)
+
+    def every_in(self, messages: Any, condition: Callable[..., object]) -> Any:
+        bound, in_range, body = _quantified(condition, messages)
         return Term(z3.ForAll(bound, z3.Implies(in_range, body)))
 
     def some(self, condition: Callable[..., object]) -> Any:
         bound, in_range, body = _quantified(condition)
         return Term(z3.Exists(bound, z3.And(in_range, body)))
 
+    def clear(self, table: Any, *prefix: Node) -> None:
+        table[prefix] = False if z3.is_bool(table.entry) else 0
 
-def _quantified(
-    condition: Callable[..., object],
-) -> tuple[list[z3.ExprRef], z3.BoolRef, z3.BoolRef]:
-    """Return the variables, the range and the body of a quantifier over brokers."""
-    # The depth is part of each name, so that an inner quantifier captures no outer variable.
-    depth = _quantifier_depth.get()
-    bound = nodes(*(f"x{depth}.{n}" for n in range(condition.__code__.co_argcount)))
-    token = _quantifier_depth.set(depth + 1)
-    try:
-        return [to_z3(node) for node in bound], are_brokers(*bound), formula(condition, *bound)
-    finally:
-        _quantifier_depth.reset(token)
+    def send_to_all(
+        self, table: Any, i: Node, condition: Callable[[Node], bool], *message: int
+    ) -> None:
+        sender, _, *rest = _key(table.default)
+        is_message = _starts_with([sender, *rest], (i, *message))
+        is_sent = z3.And(is_message, _is_receiver(table, condition))
+        table.entry = z3.If(is_sent, table.entry + 1, table.entry)
+
+    def set_for_all(
+        self, table: Any, i: Node, condition: Callable[[Node], bool], value: int
+    ) -> None:
+        is_set = z3.And(_starts_with(_key(table.default), i), _is_receiver(table, condition))
+        table.entry = z3.If(is_set, to_z3(value), table.entry)
+
+    def run(self, procedure: Callable[..., None], *arguments: object) -> None:
+        """Call a procedure, and join its paths: each variable becomes an if-then-else over them."""
+
+        def successor() -> State:
+            state = self.copy()
+            procedure(state, *arguments)
+            return state
+
+        cases = list(paths(successor))
+        for name in VARIABLES:
+            variable = getattr(self, name)
+            joined = old = _contents(variable)
+            for path, state in cases:
+                new = _contents(getattr(state, name))
+                if new is not old:
+                    joined = z3.If(path, new, joined)
+            if isinstance(variable, SymbolicTable):
+                variable.entry = joined
+            elif joined is not old:
+                setattr(self, name, Term(joined))
+
+
+@cache
+def _functions() -> dict[str, z3.FuncDeclRef]:
+    return {
+        name: z3.Function(name, *map(sort_of, each["keys"]), to_z3(each["default"]).sort())
+        for name, each in VARIABLES.items()
+    }
 
 
 def arbitrary_state() -> State:
     """Return a state about which nothing is known."""
-    values: dict[str, Any] = {}
-    for name, declared in VARIABLES.items():
-        sort = to_z3(declared["default"]).sort()
-        function = z3.Function(name, *[NODE] * declared["arity"], sort)
-        values[name] = SymbolicTable(function) if declared["arity"] else Term(function())
+    values: dict[str, Any] = {
+        name: SymbolicTable(function) if function.arity() else Term(function())
+        for name, function in _functions().items()
+    }
     return SymbolicState(brokers=(), **values)
 
 
-def restater(state: State) -> Callable[[z3.BoolRef], z3.BoolRef]:
-    """Return a function that rewrites a formula about `arbitrary_state()` to be about `state`.
+def restater(procedure: Callable[..., None], *arguments: object) -> Callable[[Any], z3.BoolRef]:
+    """Return a function that rewrites a formula about `arbitrary_state()`, for after a procedure.
 
-    `state` must be a successor of `arbitrary_state()`. Rewriting is equivalent to running the
-    condition again on `state`, and is much faster.
+    Rewriting is equivalent to running the condition again on the successor, and is much faster.
     """
-    changes = []
-    for name, declared in VARIABLES.items():
-        value = getattr(state, name)
-        if not declared["arity"]:
-            changes.append((z3.Function(name, to_z3(value).sort()), to_z3(value)))
-        elif value.assignments:
-            parameters = [z3.Var(n, NODE) for n in range(declared["arity"])]
-            changes.append((value.default, value.at(*parameters)))
+    state = arbitrary_state()
+    state.run(procedure, *arguments)
+    changes = [(old, _contents(getattr(state, name))) for name, old in _functions().items()]
     return lambda statement: z3.substitute_funs(statement, *changes)

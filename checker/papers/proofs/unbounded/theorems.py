@@ -1,7 +1,7 @@
-"""The theorems about the simplified protocol in `protocol.py`, with their lemmas and assumptions.
+"""The theorems about the abstract protocol in `protocol.py`, with their lemmas and assumptions.
 
-The invariant holds initially, and every step preserves it. Each property then follows from the
-invariant. Z3 proves all of this, except one argument in the docstring of `routes_spread`.
+The invariant holds initially, and every step preserves it. Each lemma then follows from the
+invariant. Z3 proves all of this. `BY_HAND` lists the steps from the lemmas to the theorems.
 """
 
 from __future__ import annotations
@@ -12,100 +12,111 @@ from functools import partial
 
 import z3
 
-from .invariant import INVARIANT, Condition, arrows, at_least_one_copy, name_of, one_arrow_per_link
-from .obligations import Obligation, holds, is_enabled, parameters, preservation
-from .protocol import STEPS
-from .state import LOST, SUBSCRIBER, VARIABLES, Node, State
+from .invariant import INVARIANT, name_of
+from .obligations import Obligation, holds, is_enabled, parameters
+from .protocol import STEPS, is_quiescent
+from .routing_invariant import arrows, at_least_one_copy, is_home, owed_event_is_matched
+from .state import LOST, Condition, Node, State
 from .termination import termination
 from .terms import to_z3
 
 ASSUMPTIONS = (
-    (
-        "at the start, every broker has the subscriber's filters, one end of each link points over"
-        " it, and nothing is in flight"
-    ),
-    "the subscriber is attached to at most one broker at a time, and wants the events it missed",
-    "no message is lost or duplicated on a link that is up",
+    "a subscriber is attached to at most one broker at a time, and wants the events it missed",
+    "links are FIFO, and neither lose nor duplicate a message while they are up",
     (
         "each end of a failed link detects the failure at a time of its own, and then gets back"
         " exactly the events that did not arrive"
     ),
-    "two ends reconnect only after both have detected the failure, and BMIG opens each new link",
+    "a broker may read what a subscriber sent before it left, until it detects the departure",
+    (
+        "two brokers reconnect only after both have detected the failure, and BMIG opens each new"
+        " link; a subscriber returns to a broker only after the broker has detected its departure"
+    ),
     "a broker that crashes keeps its state",
 )
+# The steps of the argument that Z3 does not check. `routes_spread` and `termination.py` give the
+# first two. The third: a real run is a run of the abstract protocol for every choice of a
+# subscriber, a filter and an event, so what holds of f holds of each filter. There are finitely
+# many choices, and each real step but a move or a publication lowers the measure of one of them.
+BY_HAND = (
+    "induction along a path",
+    "the multiset order",
+    "combining several filters and subscribers",
+)
+NOT_COVERED = (
+    "no-phantom",
+    "lost messages",
+    "crashes that erase state",
+    "restarted clients",
+    "the optional layers",
+)
+
+# ---- in every state ------------------------------------------------------------------------------
 
 
-def is_initial(state: State) -> bool:
-    """Return whether each link has exactly one next hop over it, and no message is under way."""
+def one_arrow_per_link(s: State) -> bool:
+    def has_one_arrow(x: Node, y: Node) -> bool:
+        return arrows(s, x, y) + arrows(s, y, x) == 1
 
-    def is_unused(x: Node, y: Node) -> bool:
-        for name, declared in VARIABLES.items():
-            if name not in ("link", "attached", "next_hop", "sequence_number"):
-                value = getattr(state, name)
-                if declared["arity"]:
-                    value = value[(x, y) if declared["arity"] == 2 else x]
-                if value != declared["default"]:
-                    return False
-        return True
-
-    def is_routed(x: Node, y: Node) -> bool:
-        is_link = state.link[x, y]
-        return arrows(state, x, y) + arrows(state, y, x) == (1 if is_link else 0)
-
-    return (
-        state.sequence_number >= 1  # the subscriber has sent one SUB per filter
-        and state.every(is_unused)
-        and state.every(is_routed)
-        and state.every(lambda x: state.attached[x] == (state.next_hop[x] == SUBSCRIBER))
-        and state.every(lambda x, y: x == y or not (state.attached[x] and state.attached[y]))
+    return s.every(
+        lambda x, y: not s.link[x, y] or 0 in (s.version[x], s.version[y]) or has_one_arrow(x, y)
     )
 
 
-def induction() -> Iterator[Obligation]:
-    """Yield the proof obligations that the invariant holds initially and after every step."""
-    for conjunct in INVARIANT:
-        yield Obligation(f"initially: {name_of(conjunct)}", [holds(is_initial)], holds(conjunct))
-    yield from preservation()
+def equal_versions_have_equal_filters(s: State) -> bool:
+    return s.every(lambda x, y: s.version[x] != s.version[y] or s.has[x] == s.has[y])
 
 
-# ---- consequences of the invariant ---------------------------------------------------------------
+def what_must_be_known_stays(s: State) -> bool:
+    return s.every(lambda x: not s.must[x] or s.has[x])
 
 
-def received_at_most_once(state: State) -> bool:
-    return state.received <= 1
+def what_is_gone_stays_gone(s: State) -> bool:
+    return not s.gone or s.every(lambda x: not s.has[x])
 
 
-def home_points_at_subscriber(state: State) -> bool:
-    return state.every(lambda x: not state.attached[x] or state.next_hop[x] == SUBSCRIBER)
+def received_at_most_once(s: State) -> bool:
+    return s.received <= 1
 
 
-def routes_spread(state: State) -> bool:
-    """Return whether, on every link, one end's next hop is the other end.
+def routed_brokers_queue_nothing(s: State) -> bool:
+    return s.every(lambda x: s.next_hop[x] == LOST or s.queued[x] == 0)
+
+
+# ---- at quiescence -------------------------------------------------------------------------------
+
+
+def home_has_the_wanted_filters(s: State) -> bool:
+    return s.at == LOST or s.has[s.at] == s.wants
+
+
+def versions_spread(s: State) -> bool:
+    """Return whether linked brokers have one version. A whole component then has the home's."""
+    return s.every(lambda x, y: not s.link[x, y] or s.version[x] == s.version[y])
+
+
+def home_has_a_version_and_the_route(s: State) -> bool:
+    has_subscribed = s.at != LOST and s.asked and s.sent > 0
+    return not has_subscribed or (s.version[s.at] > 0 and is_home(s, s.at))
+
+
+def routes_spread(s: State) -> bool:
+    """Return whether, on every link between brokers with a version, one end points at the other.
 
     This implies that all routes lead to the subscriber. Take any path that starts at the
     subscriber's broker and repeats no broker. Its first broker points at the subscriber, so the
     second must point at the first. By induction each broker points at the one before it. The path
     is thus unique, so the subscriber's component can be quiescent only if it is a tree.
     """
-    hop = state.next_hop
-    return state.every(lambda x, y: not state.link[x, y] or hop[y] == x or hop[x] == y)
+    hop = s.next_hop
+    return s.every(lambda x, y: not s.link[x, y] or s.version[x] == 0 or hop[y] == x or hop[x] == y)
 
 
-def routed_brokers_queue_nothing(state: State) -> bool:
-    return state.every(lambda x: state.next_hop[x] == LOST or state.queued[x] == 0)
+def received_or_queued(s: State) -> bool:
+    return not s.is_published or s.received == 1 or s.some(lambda x: s.queued[x] > 0)
 
 
-def received_or_queued(state: State) -> bool:
-    return (
-        not state.is_published or state.received == 1 or state.some(lambda x: state.queued[x] > 0)
-    )
-
-
-def quiescence() -> Iterator[z3.BoolRef]:
-    """Yield formulas which say that no step is enabled, except moves of the environment."""
-    for step in STEPS:
-        if not step.is_move:
-            yield z3.ForAll([*map(to_z3, parameters(step))], z3.Not(is_enabled(step)))
+# ---- lemmas and theorems -------------------------------------------------------------------------
 
 
 def always(*conditions: Condition) -> Iterator[Obligation]:
@@ -115,16 +126,31 @@ def always(*conditions: Condition) -> Iterator[Obligation]:
 
 
 def at_quiescence(*conditions: Condition) -> Iterator[Obligation]:
-    premises = [*map(holds, INVARIANT), *quiescence()]
+    premises = [*map(holds, INVARIANT), holds(is_quiescent)]
     for condition in conditions:
         yield Obligation(f"at quiescence: {name_of(condition)}", premises, holds(condition))
 
 
+def no_deadlock() -> Iterator[Obligation]:
+    """Yield the obligation that nothing is in flight if only moves are enabled."""
+    premises = [*map(holds, INVARIANT)]
+    for step in STEPS:
+        if not step.is_move:
+            premises.append(z3.ForAll([*map(to_z3, parameters(step))], z3.Not(is_enabled(step))))
+    yield Obligation("no deadlock", premises, holds(is_quiescent))
+
+
 Lemma = Callable[[], Iterator[Obligation]]
-CONVERGES: Lemma = partial(at_quiescence, home_points_at_subscriber, routes_spread)
+AGREES: Lemma = partial(always, equal_versions_have_equal_filters)
+LEARNS: Lemma = partial(at_quiescence, home_has_the_wanted_filters)
+REMEMBERS: Lemma = partial(always, what_must_be_known_stays, what_is_gone_stays_gone)
+CONVERGES: Lemma = partial(
+    at_quiescence, versions_spread, home_has_a_version_and_the_route, routes_spread
+)
 FLUSHES: Lemma = partial(always, routed_brokers_queue_nothing)
-KEEPS: Lemma = partial(always, at_least_one_copy)
+KEEPS: Lemma = partial(always, owed_event_is_matched, at_least_one_copy)
 ARRIVES: Lemma = partial(at_quiescence, received_or_queued)
+DELIVERS = (no_deadlock, KEEPS, CONVERGES, FLUSHES, ARRIVES)
 
 
 @dataclass(frozen=True)
@@ -133,7 +159,6 @@ class Theorem:
 
     statement: str
     lemmas: tuple[Lemma, ...]
-    caveat: str = ""  # a few words, if the statement says less than the property does
 
     @property
     def needs_termination(self) -> bool:
@@ -142,7 +167,8 @@ class Theorem:
 
 THEOREMS = {
     "arrow": Theorem(
-        "one end of each link points over it, or one reversal is in flight",
+        "if both ends of a link have a version of the filters, one end points over the link, or one"
+        " reversal is in flight",
         (partial(always, one_arrow_per_link),),
     ),
     "no-duplicate": Theorem(
@@ -150,38 +176,33 @@ THEOREMS = {
         (partial(always, received_at_most_once),),
     ),
     "routing-converged": Theorem(
-        "at quiescence, each next hop in the subscriber's component follows the path to it. That"
-        " the brokers then have its current filters is not proved, only checked",
-        (CONVERGES,),
-        caveat="routes only",
+        "at quiescence, each broker in an attached subscriber's component has exactly its filters,"
+        " and routes them along the path to it. A filter that a broker must know stays, and one"
+        " that is gone does not return",
+        (no_deadlock, AGREES, LEARNS, CONVERGES, REMEMBERS),
     ),
     "no-routing-loop": Theorem(
-        "at quiescence, following the next hops in that component leads to the subscriber",
-        (CONVERGES,),
+        "at quiescence, the next hops in an attached subscriber's component lead to it, if it has"
+        " ever subscribed",
+        (no_deadlock, CONVERGES),
     ),
     "no-stranded-event": Theorem(
-        "at quiescence, no broker in that component has an event queued for the subscriber",
-        (CONVERGES, FLUSHES),
+        "at quiescence, no broker in an attached subscriber's component queues an event for it",
+        (no_deadlock, KEEPS, CONVERGES, FLUSHES),
     ),
     "delivered": Theorem(
-        "an event that its first broker has matched is never lost. At quiescence it has arrived,"
-        " unless it is queued outside the subscriber's component. That this broker has the filters"
-        " to match each owed event is not proved, only checked",
-        (KEEPS, CONVERGES, FLUSHES, ARRIVES),
-        caveat="not filters",
+        "an owed event is matched, and is never lost. At quiescence it has arrived, unless it is"
+        " queued outside the subscriber's component",
+        DELIVERS,
     ),
     "eventual-quiescence": Theorem(
-        "if moves stop and leave a finite forest, as the overlay does, then reversals and events"
-        " become quiescent, in any order of steps and however late failures are detected. That the"
-        " exchange of filters ends is not proved, only checked",
-        (termination,),
-        caveat="not filters",
+        "if moves and changes of filters stop and leave a finite forest, as the overlay does, then"
+        " every order of steps ends, with no message in flight",
+        (termination, no_deadlock),
     ),
     "eventual-delivery": Theorem(
-        "if moves stop and leave a finite forest, a matched event arrives, unless it ends in a"
-        " queue outside the subscriber's component. That each owed event is matched, and that the"
-        " exchange of filters ends, is only checked",
-        (termination, KEEPS, CONVERGES, FLUSHES, ARRIVES),
-        caveat="not filters",
+        "if moves and changes of filters stop and leave a finite forest, an owed event arrives,"
+        " unless it ends in a queue outside the subscriber's component",
+        (termination, *DELIVERS),
     ),
 }

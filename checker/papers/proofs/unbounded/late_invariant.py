@@ -70,9 +70,8 @@ def late_numbers_are_older(s: State) -> bool:
     )
 
 
-LATE = (
-    late_numbers_are_their_own,
-    late_requests_are_well_formed,
+LATE_NUMBERS = (late_numbers_are_their_own, late_requests_are_well_formed)
+LATE_EFFECTS = (
     unlisted_changes_follow_their_base,
     late_requests_respect_rests,
     late_numbers_are_older,

@@ -13,7 +13,7 @@ import z3
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.checker.support.interrupts import check_interrupt
 
-from .invariant import GROUPS, INVARIANT, name_of
+from .invariant import GROUPS, name_of
 from .protocol import STEPS
 from .state import BROKER_NAMES, VARIABLES, Condition, State, Step, names
 from .terms import AXIOM, arbitrary_state, are_brokers, formula, restater, symbols
@@ -58,13 +58,6 @@ def initialize(s: State) -> None:
             getattr(s, name)[()] = declared["default"]
         else:
             setattr(s, name, declared["default"])
-
-
-def induction() -> Iterator[Obligation]:
-    """Yield the obligations that the invariant holds initially and after every step."""
-    invariant = z3.And([*map(holds, INVARIANT)])
-    yield Obligation("the invariant holds initially", [], restater(initialize)(invariant))
-    yield from preservation()
 
 
 def preservation(steps: Sequence[Step] = STEPS) -> Iterator[Obligation]:

@@ -13,12 +13,12 @@ from functools import partial
 import z3
 
 from .invariant import INVARIANT, name_of
-from .obligations import Obligation, holds, is_enabled, parameters
+from .obligations import Obligation, holds, initialize, is_enabled, parameters, preservation
 from .protocol import STEPS, is_quiescent
 from .routing_invariant import arrows, at_least_one_copy, is_home, owed_event_is_matched
 from .state import LOST, Condition, Node, State
 from .termination import termination
-from .terms import to_z3
+from .terms import restater, to_z3
 
 ASSUMPTIONS = (
     "a subscriber is attached to at most one broker at a time, and wants the events it missed",
@@ -117,6 +117,13 @@ def received_or_queued(s: State) -> bool:
 
 
 # ---- lemmas and theorems -------------------------------------------------------------------------
+
+
+def induction() -> Iterator[Obligation]:
+    """Yield the obligations that the invariant holds initially and after every step."""
+    invariant = z3.And([*map(holds, INVARIANT)])
+    yield Obligation("the invariant holds initially", [], restater(initialize)(invariant))
+    yield from preservation()
 
 
 def always(*conditions: Condition) -> Iterator[Obligation]:

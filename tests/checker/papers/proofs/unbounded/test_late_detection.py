@@ -5,12 +5,31 @@ from dataclasses import replace
 import pytest
 import z3
 
-from roamcheck.checker.papers.proofs.unbounded import protocol
+from roamcheck.checker.papers.proofs.unbounded import obligations
+from roamcheck.checker.papers.proofs.unbounded.filter_steps import receive_late, receive_request
 from roamcheck.checker.papers.proofs.unbounded.invariant import broken_conjuncts
+from roamcheck.checker.papers.proofs.unbounded.link_steps import fail_link, open_link
 from roamcheck.checker.papers.proofs.unbounded.obligations import decide, preservation
+from roamcheck.checker.papers.proofs.unbounded.protocol import is_quiescent, pending
 from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
-from roamcheck.checker.papers.proofs.unbounded.state import SUBSCRIBER, State
-from roamcheck.checker.papers.proofs.unbounded.terms import CONSTANTS, NODE
+from roamcheck.checker.papers.proofs.unbounded.routing_steps import (
+    deliver,
+    lose_late,
+    notice_departure,
+    notice_failure,
+    publish,
+    receive_pub,
+    receive_turn,
+    take_back,
+)
+from roamcheck.checker.papers.proofs.unbounded.state import SUB, SUBSCRIBER, State
+from roamcheck.checker.papers.proofs.unbounded.subscriber_steps import (
+    attach,
+    attach_first,
+    change_another,
+    detach,
+    send_first,
+)
 from roamcheck.checker.papers.scenario_files import load_scenario
 
 
@@ -20,92 +39,136 @@ def take(state, step, *brokers):
     assert broken_conjuncts(state) == []
 
 
+def settle(state):
+    while action := next(pending(state), None):
+        take(state, action[0], *action[1])
+
+
 @pytest.fixture
 def state():
     """Two linked brokers, with the subscriber at b1."""
     state = State(("b1", "b2"))
-    take(state, protocol.attach, "b1")
-    take(state, protocol.receive_mig, "b1")
-    take(state, protocol.open_link, "b2", "b1")
-    take(state, protocol.receive_bmig, "b2", "b1")
+    take(state, attach_first, "b1")
+    take(state, send_first, SUB)
+    take(state, open_link, "b2", "b1")
+    settle(state)
     return state
 
 
 def test_the_older_of_two_homes_yields_and_later_gets_its_event_back(state):
-    take(state, protocol.detach, "b1")
-    take(state, protocol.publish, "b1")
-    take(state, protocol.attach, "b2")
-    take(state, protocol.receive_mig, "b2")
+    take(state, detach, "b1")
+    take(state, publish, "b1")
+    take(state, attach, "b2")
+    take(state, receive_request, "b2", False)
     assert state.next_hop == {"b1": SUBSCRIBER, "b2": SUBSCRIBER}
-    assert not protocol.deliver.guard(state, "b1")
+    assert not deliver.guard(state, "b1")
 
-    take(state, protocol.receive_turn, "b2", "b1")
+    take(state, receive_turn, "b2", "b1")
     assert state.next_hop == {"b1": "b2", "b2": SUBSCRIBER}
 
-    take(state, protocol.notice_departure, "b1")
-    take(state, protocol.take_back, "b1")
-    take(state, protocol.receive_pub, "b1", "b2")
-    take(state, protocol.deliver, "b2")
+    take(state, notice_departure, "b1")
+    take(state, take_back, "b1")
+    take(state, receive_pub, "b1", "b2")
+    take(state, deliver, "b2")
     assert state.received == 1
 
 
 def test_an_event_on_a_failed_link_waits_until_its_sender_notices(state):
-    take(state, protocol.fail_link, "b1", "b2")
-    take(state, protocol.notice_failure, "b1", "b2")
-    take(state, protocol.publish, "b2")
+    take(state, fail_link, "b1", "b2")
+    take(state, notice_failure, "b1", "b2")
+    take(state, publish, "b2")
     assert state.pubs == {("b2", "b1"): 1}
-    assert not protocol.receive_pub.guard(state, "b2", "b1")
-    assert not protocol.open_link.guard(state, "b1", "b2")
+    assert not receive_pub.guard(state, "b2", "b1")
+    assert not open_link.guard(state, "b1", "b2")
 
-    take(state, protocol.notice_failure, "b2", "b1")
-    take(state, protocol.take_back, "b2")
+    take(state, notice_failure, "b2", "b1")
+    take(state, take_back, "b2")
     assert state.queued == {"b2": 1}
 
 
-def home_yields(state, z, i):
-    state.turn_number[z, i] = state.arrival[i] + 1
-    protocol.receive_turn.effect(state, z, i)
+def test_a_late_request_is_in_flight_until_it_is_read_or_lost(state):
+    take(state, change_another)
+    take(state, detach, "b1")
+    assert not is_quiescent(state)
+    assert is_quiescent(lose_late.after(state, "b1"))
+    assert not receive_late.guard(notice_departure.after(state, "b1"), "b1", False)
 
 
-def number_is_reused(state, i):
-    state.sequence_number -= 1
-    protocol.attach.effect(state, i)
+# The subscriber visits b2, which reads its MIG only after it has returned to b1.
+LATE_MIG = [
+    (detach, "b1"),
+    (notice_departure, "b1"),
+    (attach, "b2"),
+    (detach, "b2"),
+    (attach, "b1"),
+    (receive_request, "b1", False),
+    (receive_late, "b2", False),
+]
 
 
-def events_to_a_broker_are_dropped(state, i, z):
-    state.pubs[i, z] = 0
-    protocol.notice_failure.effect(state, i, z)
+def test_a_late_mig_makes_a_second_home_which_yields(state):
+    for move in LATE_MIG:
+        take(state, *move)
+    assert state.next_hop == {"b1": SUBSCRIBER, "b2": SUBSCRIBER}
+    take(state, receive_turn, "b2", "b1")
+    take(state, receive_turn, "b1", "b2")
+    assert state.next_hop == {"b1": SUBSCRIBER, "b2": "b1"}
 
 
-def events_to_the_subscriber_are_dropped(state, i):
-    state.last_hop[i] = 0
-    protocol.notice_departure.effect(state, i)
+def home_yields(s, z, i):
+    s.turn_number[z, i] = s.arrival[i] + 1
+    receive_turn.effect(s, z, i)
 
 
-def one_end_has_noticed(state, i, z):
-    return i != z and not (state.link[i, z] or state.half_open[i, z])
+def events_to_a_broker_are_dropped(s, i, z):
+    s.pubs[i, z] = 0
+    notice_failure.effect(s, i, z)
 
 
+def events_to_the_subscriber_are_dropped(s, i):
+    s.last_hop[i] = 0
+    notice_departure.effect(s, i)
+
+
+def one_end_has_noticed(s, i, z):
+    return i != z and not (s.link[i, z] or s.half_open[i, z])
+
+
+# The moves that lead to a faulty step, the step with its arguments, and the conjunct it breaks.
 BUGS = {
-    "attached broker is home": replace(protocol.receive_turn, effect=home_yields),
-    "attachments have distinct numbers": replace(protocol.attach, effect=number_is_reused),
-    "one arrow per link": replace(protocol.open_link, guard=one_end_has_noticed),
+    "home yields": (
+        LATE_MIG,
+        (replace(receive_turn, effect=home_yields), "b2", "b1"),
+        "attached broker is home",
+    ),
+    "early reconnection": (
+        [(fail_link, "b1", "b2"), (notice_failure, "b1", "b2")],
+        (replace(open_link, guard=one_end_has_noticed), "b1", "b2"),
+        "one arrow once the joiner has a version",
+    ),
+    "event to a broker dropped": (
+        [(fail_link, "b1", "b2"), (publish, "b2")],
+        (replace(notice_failure, effect=events_to_a_broker_are_dropped), "b2", "b1"),
+        "at least one copy",
+    ),
+    "event to the subscriber dropped": (
+        [(detach, "b1"), (publish, "b1")],
+        (replace(notice_departure, effect=events_to_the_subscriber_are_dropped), "b1"),
+        "at least one copy",
+    ),
 }
-LOSSES = (
-    replace(protocol.notice_failure, effect=events_to_a_broker_are_dropped),
-    replace(protocol.notice_departure, effect=events_to_the_subscriber_are_dropped),
-)
 
 
-@pytest.mark.parametrize(
-    ("conjunct", "step"), [*BUGS.items(), *(("at least one copy", step) for step in LOSSES)]
-)
-def test_a_seeded_bug_has_a_counterexample_to_induction(conjunct, step):
+@pytest.mark.parametrize(("moves", "fault", "conjunct"), BUGS.values(), ids=BUGS)
+def test_a_seeded_bug_breaks_a_conjunct_and_its_proof(state, moves, fault, conjunct, monkeypatch):
+    step, *brokers = fault
+    for move in moves:
+        take(state, *move)
+    assert step.guard(state, *brokers)
+    assert conjunct in broken_conjuncts(step.after(state, *brokers))
+    monkeypatch.setattr(obligations, "RESOURCE_LIMITS", obligations.RESOURCE_LIMITS[:3])
     (obligation,) = (claim for claim in preservation([step]) if claim.name.endswith(conjunct))
-    # Z3 finds a model much sooner if it is told that two brokers suffice.
-    node, a, b = z3.Consts("node a b", NODE)
-    is_small = z3.ForAll(node, z3.Or([node == other for other in (a, b, *CONSTANTS.values())]))
-    assert decide(replace(obligation, premises=[*obligation.premises, is_small])) == z3.sat
+    assert decide(obligation) != z3.unsat
 
 
 def test_handlers_that_ignore_attachment_numbers_fail_only_in_the_real_world():

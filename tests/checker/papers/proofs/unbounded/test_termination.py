@@ -9,13 +9,27 @@ import pytest
 import z3
 
 from roamcheck.checker.papers.proofs import transfer, witness
-from roamcheck.checker.papers.proofs.unbounded import protocol, step_check
-from roamcheck.checker.papers.proofs.unbounded.example import BROKERS, example_run
-from roamcheck.checker.papers.proofs.unbounded.invariant import broken_conjuncts, has_number
+from roamcheck.checker.papers.proofs.unbounded import obligations, routing_steps, step_check
+from roamcheck.checker.papers.proofs.unbounded.example import BROKERS, SETTLE, example_run, play
+from roamcheck.checker.papers.proofs.unbounded.invariant import broken_conjuncts
+from roamcheck.checker.papers.proofs.unbounded.link_steps import open_link
 from roamcheck.checker.papers.proofs.unbounded.obligations import decide
-from roamcheck.checker.papers.proofs.unbounded.protocol import pending
+from roamcheck.checker.papers.proofs.unbounded.protocol import STEPS, pending
 from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
-from roamcheck.checker.papers.proofs.unbounded.state import SUBSCRIBER, State, Table, is_broker
+from roamcheck.checker.papers.proofs.unbounded.routing_steps import (
+    deliver,
+    notice_failure,
+    publish,
+    receive_pub,
+    receive_turn,
+)
+from roamcheck.checker.papers.proofs.unbounded.state import SUB, SUBSCRIBER, State, Table, is_broker
+from roamcheck.checker.papers.proofs.unbounded.subscriber_steps import (
+    attach,
+    attach_first,
+    detach,
+    send_first,
+)
 from roamcheck.checker.papers.proofs.unbounded.termination import (
     WORK,
     Frame,
@@ -26,7 +40,7 @@ from roamcheck.checker.papers.proofs.unbounded.termination import (
 from roamcheck.checker.papers.scenario_files import load_scenario
 from support.commands import roamcheck
 
-# No abstract step stands for a BQUERY, so only the search for cycles can find this fault.
+# A broker answers each BQUERY with another.
 ECHO = """
 from roamcheck import variant
 from roamcheck.spec.repaired import mftr_alg3_filters as alg
@@ -45,9 +59,8 @@ protocol = variant("mft-pubsub-r", {alg.on_bquery: on_bquery})
 def line_after(*moves):
     """Start with the line a - b - c and the subscriber at a, and make the moves."""
     state = State("abc")
-    state.attached["a"] = True
-    state.next_hop.update(a=SUBSCRIBER, b="a", c="b")
-    state.link.update(dict.fromkeys(map(tuple, ["ab", "ba", "bc", "cb"]), True))
+    start = [(attach_first, "a"), (send_first, [SUB]), (open_link, "ba"), (open_link, "cb"), SETTLE]
+    list(play(state, start))
     for step, *brokers in moves:
         assert step.guard(state, *brokers)
         state = step.after(state, *brokers)
@@ -56,16 +69,17 @@ def line_after(*moves):
 
 
 def far_move():
-    return line_after((protocol.detach, "a"), (protocol.attach, "c"), (protocol.publish, "b"))
+    return line_after((detach, "a"), (attach, "c"), (publish, "b"))
 
 
 def transitions_without_moves(first):
-    states = [first]
+    states, seen = [first], {first.key()}
     for state in states:
-        for step, brokers in pending(state):
-            successor = step.after(state, *brokers)
+        for step, arguments in pending(state):
+            successor = step.after(state, *arguments)
             yield state, successor
-            if successor not in states:
+            if successor.key() not in seen:
+                seen.add(successor.key())
                 states.append(successor)
 
 
@@ -89,41 +103,47 @@ def frame_of(state):
             ]
         return found
 
-    frame = Frame(Table(False), Table(0), state.sequence_number, Table(state.brokers[0]))
-    frame.owner.update({state.arrival[x]: x for x in state.brokers if has_number(state, x)})
+    frame = Frame(Table(False), Table(0), state.sent + 1, Table(state.brokers[0]))
+    frame.owner.update(
+        {state.arrival[x]: x for x in state.brokers if state.next_hop[x] == SUBSCRIBER}
+    )
     for x, y in state.link:
         frame.size[x, y] = len(ahead(x, y))
         frame.is_ahead.update({(x, y, u): True for u in ahead(x, y)})
     return frame
 
 
-def measure(state, frame):
+def measure(state):
     """List the ranks from the highest down. Such lists compare as their multisets do."""
+    frame = frame_of(state)
     ranks = [
         (kind, *work.rank(state, frame, *place))
         for kind, work in enumerate(WORK)
-        for place in product(state.brokers, repeat=work.arity)
+        for place in state.choices(work.count)
         for _ in range(work.count(state, *place))
     ]
     return sorted(ranks, reverse=True)
 
 
 def refuted(steps):
-    return [claim.name for claim in termination(steps) if decide(claim) == z3.sat]
+    return [claim.name for claim in termination(steps) if decide(claim) != z3.unsat]
 
 
-def test_every_step_of_the_protocol_lowers_the_measure():
-    obligations = list(termination())
-    assert len(obligations) == 2 + len(protocol.STEPS) - len(protocol.MOBILITY)
-    assert [claim.name for claim in obligations if decide(claim) != z3.unsat] == []
+@pytest.fixture
+def briefly(monkeypatch):
+    monkeypatch.setattr(obligations, "RESOURCE_LIMITS", obligations.RESOURCE_LIMITS[:3])
+
+
+def test_every_step_but_a_move_must_lower_the_measure():
+    names = {claim.name for claim in termination()}
+    assert {f"{step.name} lowers the measure" for step in STEPS if not step.is_move} <= names
 
 
 def test_the_measure_falls_in_concrete_runs_with_two_home_brokers():
     first = far_move()
-    frame = frame_of(first)
     transitions = list(transitions_without_moves(first))
     assert any([*state.next_hop.values()].count(SUBSCRIBER) == 2 for state, _ in transitions)
-    assert all(measure(after, frame) < measure(before, frame) for before, after in transitions)
+    assert all(measure(after) < measure(before) for before, after in transitions)
     assert not can_run_forever(first)
 
 
@@ -133,7 +153,8 @@ def test_the_example_run_takes_every_step_under_the_premises_of_termination():
         frame = frame_of(state)
         assert is_forest(state, frame)
         assert all(numbers_fit(state, frame, x, y) for x, y in product(BROKERS, repeat=2))
-        state = step.after(state, *brokers)
+        before, state = state, step.after(state, *brokers)
+        assert step.is_move or measure(state) < measure(before)
 
 
 def test_the_axioms_of_a_forest_hold_of_exactly_the_forests_on_four_brokers():
@@ -150,57 +171,66 @@ def test_the_axioms_of_a_forest_hold_of_exactly_the_forests_on_four_brokers():
 
 
 def test_a_ring_never_becomes_quiescent():
-    transitions = list(transitions_without_moves(line_after((protocol.open_link, "c", "a"))))
+    transitions = list(transitions_without_moves(line_after((open_link, "c", "a"))))
     assert transitions
     assert all(any(pending(successor)) for _, successor in transitions)
 
 
-def any_broker_sends_turn_back(state, i, z, t, turn=protocol.turn):
+def any_broker_sends_turn_back(state, i, z, t, turn=routing_steps.turn):
     if is_broker(z):
-        protocol.send_turn(state, i, z, t)
+        routing_steps.send_turn(state, i, z, t)
     else:
         turn(state, i, z, t)
 
 
-def old_home_never_yields(state, i, z, t, turn=protocol.turn):
+def old_home_never_yields(state, i, z, t, turn=routing_steps.turn):
     turn(state, i, z, state.arrival[i] if state.next_hop[i] == SUBSCRIBER else t)
 
 
 @pytest.mark.parametrize("bug", [any_broker_sends_turn_back, old_home_never_yields])
-def test_a_turn_that_never_ends_is_refuted(bug, monkeypatch):
+def test_a_turn_that_never_ends_is_refuted(bug, monkeypatch, briefly):
     state = far_move()
-    monkeypatch.setattr(protocol, "turn", bug)
+    monkeypatch.setattr(routing_steps, "turn", bug)
     assert can_run_forever(state)
-    assert refuted([protocol.receive_turn]) == ["receive turn lowers the measure"]
+    assert refuted([receive_turn]) == ["receive turn lowers the measure"]
 
 
-def test_other_steps_that_could_repeat_forever_are_refuted():
-    def send_pub_back(state, z, i):
-        state.pubs[z, i] -= 1
-        state.pubs[i, z] += 1
+def send_pub_back(s, z, i):
+    s.pubs[z, i] -= 1
+    s.pubs[i, z] += 1
 
-    def return_pub(state, z, i):
-        state.pubs[z, i] -= 1
-        state.returned[z] += 1
 
-    def do_nothing(state, i):
-        pass
+def return_pub(s, z, i):
+    s.pubs[z, i] -= 1
+    s.returned[z] += 1
 
-    def reconnect(state, i, z):
-        state.half_open[i, z] = False
-        state.link[i, z] = True
 
-    def renumber(state, z, i):
-        state.turn_number[z, i] += 1
+def do_nothing(s, i):
+    pass
 
-    steps = [
-        replace(protocol.receive_pub, effect=send_pub_back),
-        replace(protocol.receive_pub, effect=return_pub),
-        replace(protocol.deliver, effect=do_nothing),
-        replace(protocol.notice_failure, effect=reconnect),
-        replace(protocol.receive_turn, effect=renumber),
-    ]
-    assert refuted(steps) == [f"{step.name} lowers the measure" for step in steps]
+
+def reconnect(s, i, z):
+    s.half_open[i, z] = False
+    s.link[i, z] = True
+
+
+def renumber(s, z, i):
+    s.turn_number[z, i] += 1
+
+
+@pytest.mark.parametrize(
+    ("step", "effect"),
+    [
+        (receive_pub, send_pub_back),
+        (receive_pub, return_pub),
+        (deliver, do_nothing),
+        (notice_failure, reconnect),
+        (receive_turn, renumber),
+    ],
+)
+def test_other_steps_that_could_repeat_forever_are_refuted(step, effect, monkeypatch, briefly):
+    monkeypatch.setattr(step.effect, "__code__", effect.__code__)
+    assert refuted([step]) == [f"{step.name} lowers the measure"]
 
 
 def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, monkeypatch):

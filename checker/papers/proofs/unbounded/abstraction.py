@@ -320,6 +320,7 @@ class View:
 
         `client` is the state, before the step, of the subscriber that the step names.
         """
+        arguments = dict(step.arguments)
         calls = []
         if not step.kind.is_node_step:  # a move first records the rest that it ends, if any
             calls += [may(protocol.must_know, i) for i in sorted(self.layout.first_brokers)]
@@ -331,15 +332,16 @@ class View:
         for u, v in failed:
             calls += [may(routing_steps.notice_failure, *end) for end in ((u, v), (v, u))]
         if client is not None and client.me == self.subscriber:
-            calls += self.subscriber_calls(step.action, dict(step.arguments), client)
+            calls += self.subscriber_calls(step.action, arguments, client)
         else:
-            calls += self.action_calls(step.action, dict(step.arguments), message)
+            calls += self.action_calls(step.action, arguments, message)
         if failed or step.action in ("detach", "crash", "notice"):
             calls += [may(routing_steps.take_back, i) for i in self.layout.broker]
         for u, v in after.links:
             if not before.is_up(u, v):
-                joiner_first = (u, v) if after.parent(u) == v else (v, u)
-                calls.append(must(link_steps.open_link, *joiner_first))
+                # A move names its joiner, since the host may still remember it as its parent.
+                joiner = arguments.get("broker") or (u if after.parent(u) == v else v)
+                calls.append(must(link_steps.open_link, joiner, v if joiner == u else u))
         return tuple(calls)
 
     def subscriber_calls(

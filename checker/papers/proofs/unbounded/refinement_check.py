@@ -305,16 +305,16 @@ class RefinementSearch(MemoizedSearch):
         """Describe how a real step's result differs from the closest abstract result."""
         states = self.abstract.states
         calls, _ = self.abstract.sequences.items_by_number[sequence]
-        candidates = [
-            (view.differences(states[target], expected), made)
-            for expected, made in view.outcomes(states[source], calls)
-        ]
+        candidates: dict[tuple[str, ...], Calls] = {}  # the differences -> the fewest steps
+        for expected, made in view.outcomes(states[source], calls):
+            candidates.setdefault(tuple(view.differences(states[target], expected)), made)
         if not candidates:
             required = ", ".join(str(call) for call in calls if not call.is_optional)
             return f"For {view}, the last step stands for {required}, which is not enabled.", []
-        differences, made = min(candidates, key=lambda candidate: len(candidate[0]))
-        steps = ", ".join(map(str, made)) or "no abstract step"
-        return f"For {view}, the last step stands for {steps}. Afterwards:", differences
+        # Of two equally close results, prefer the one that leaves out fewer optional steps.
+        closest = min(candidates, key=lambda lines: (len(lines), -len(candidates[lines])))
+        steps = ", ".join(map(str, candidates[closest])) or "no abstract step"
+        return f"For {view}, the last step stands for {steps}. Afterwards:", list(closest)
 
     def fail(
         self, steps: Sequence[int], kind: str, problem: str, differences: Sequence[str] = ()

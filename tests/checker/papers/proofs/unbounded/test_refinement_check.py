@@ -10,38 +10,31 @@ import roamcheck
 from roamcheck.checker.engines.reference import explore
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.mutants import MUTANTS, protocols_of
-from roamcheck.checker.papers.proofs.unbounded import abstraction, refinement_check, scenarios
+from roamcheck.checker.papers.proofs.unbounded import (
+    abstraction,
+    protocol,
+    refinement_check,
+    routing_steps,
+    scenarios,
+    subscriber_steps,
+)
 from roamcheck.checker.papers.proofs.unbounded.protocol import STEPS
 from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
 from roamcheck.checker.papers.proofs.unbounded.state import VARIABLES
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.algorithms import clients
-from roamcheck.spec.messages import PubFor, Turn
+from roamcheck.spec.messages import BqueryNumber, PubFor, Turn
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg2_events as events
+from roamcheck.spec.repaired import mftr_alg3_filters as filters
 from roamcheck.spec.repaired import mftr_alg4_links as links
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Send
 from support.tables import sample
 
-# The mutants that pass, because they break none of the proved properties within the assumptions.
-HARMLESS = {
-    "only a broker that does not know the subscriber needs it": (
-        "mftr-1-l13-never mftr-1-l13-any-role mftr-1-l13-any-number mftr-1-l14-not-turned"
-        " mftr-1-l20-forgets-unnumbered"
-        " mftr-3-l37-not-turned mftr-3-l38-base-ahead mftr-3-l43-never mftr-3-l44-not-turned"
-        " mftr-3-l46-always mftr-3-l55-never mftr-3-l60-never mftr-3-l63-not-greeted"
-        " mftr-4-l80-as-host mftr-4-l84-as-joiner mftr-4-l87-never mftr-4-l88-to-sender"
-        " mftr-4-l95-never mftr-4-l95-turned mftr-4-l96-no-claim clients-on-filters-not-repeated"
-    ),
-    "it erases a filter at a merge, and the proof assumes that all brokers have the filters": (
-        "mftr-3-l39-no-other-filters clients-on-filters-no-filters-version"
-    ),
-    "it breaks only no-phantom": "mftr-2-l28-any-filter",
-    "mft-pubsub-r does not read the previous broker in MIG": "clients-attach-names-new",
-}
-PASSING = {name for names in HARMLESS.values() for name in names.split()}
+# The only mutant that passes. mft-pubsub-r does not read the previous broker in MIG.
+PASSING = {"clients-attach-names-new"}
 
 
 def check(*names, replacements=None, **options):
@@ -54,7 +47,7 @@ def test_the_repaired_protocol_passes_and_takes_every_abstract_step():
     result = check()
     assert result.passed
     assert not result.skipped
-    assert set(result.exercised) == {step.name for step in STEPS}
+    assert set(result.exercised) == {step.name for step in STEPS} - {"omit list", "receive late"}
 
 
 @pytest.mark.slow
@@ -75,8 +68,62 @@ def test_the_check_counts_what_an_ordinary_search_finds():
     assert result.transitions == sum(search.counts.transitions for search in searches)
 
 
-def test_every_abstract_variable_has_a_wording():
-    assert abstraction.MEANINGS.keys() == VARIABLES.keys()
+def test_every_compared_variable_has_a_wording():
+    assert abstraction.MEANINGS.keys() == VARIABLES.keys() - abstraction.HISTORY
+
+
+@pytest.mark.parametrize("name", ["gives-up-while-away", "filters-change-while-away"])
+def test_instant_client_links_are_mapped(name):
+    scenario = load_scenario(name)
+    instant = replace(scenario, assume=replace(scenario.assume, client_links="instant"))
+    result = check_refinement(scenarios=[instant])
+    assert result.mismatch is None
+    assert result.exercised["receive filters"] > 0
+    assert (
+        check_refinement(mutant="mftr-3-l34-filters-empty", scenarios=[instant]).mismatch.kind
+        == "step"
+    )
+
+
+@pytest.mark.parametrize(
+    ("step", "name", "problem"),
+    [
+        ("must_know", "late-joiner", "this rest obliges"),
+        ("is_gone", "empty-handed-move", "f1 is gone after this rest"),
+    ],
+)
+def test_an_abstract_rest_must_record_what_a_real_rest_records(step, name, problem, monkeypatch):
+    assert check(name).mismatch is None
+    monkeypatch.setattr(protocol, step, replace(getattr(protocol, step), guard=lambda *_: False))
+    mismatch = check(name).mismatch
+    assert mismatch.kind == "quiescence"
+    assert problem in mismatch.problem
+
+
+def test_an_abstract_obligation_must_last_as_long_as_the_real_one(monkeypatch):
+    detach = subscriber_steps.detach
+
+    def detach_and_forget(s, i):
+        detach.effect(s, i)
+        s.must.clear()
+
+    monkeypatch.setattr(subscriber_steps, "detach", replace(detach, effect=detach_and_forget))
+    (difference, *_) = check("client-migration-publish").mismatch.differences
+    assert "must know that s1 wants f1: true, but should be false" in difference
+
+
+def test_no_step_of_a_node_may_map_to_a_move_that_termination_exempts(monkeypatch):
+    monkeypatch.setattr(routing_steps, "deliver", replace(routing_steps.deliver, is_move=True))
+    with pytest.raises(AssertionError):
+        check("client-migration-publish")
+
+
+def test_termination_covers_requests_only_as_the_answer_to_one_filters():
+    request = abstraction.must(subscriber_steps.change_another)
+    receipt = abstraction.must(subscriber_steps.receive_filters)
+    assert refinement_check.lowers_measure((request, receipt, request))
+    assert not refinement_check.lowers_measure((request,))
+    assert not refinement_check.lowers_measure((receipt, request, receipt))
 
 
 # ---- mutants -------------------------------------------------------------------------------------
@@ -163,6 +210,40 @@ def test_a_harmful_variant_fails(replacements, kind):
     assert result.mismatch.kind == kind
 
 
+def forgets_filters_while_away(s, b, rules, anew=False):
+    return clients.attach(s if s.broker is None else replace(s, wants=()), b, rules, anew)
+
+
+def corrects_one_filter(s, m, rules):
+    after, sends = clients.on_filters(s, m, rules)
+    return clients.ClientReaction(replace(after, sent=s.sent + len(sends[:1])), sends[:1])
+
+
+def keeps_obsolete_filters(i, z, m, rules):
+    kept = tuple(sorted({*m.filters, *i.filters(m.subscriber)}))
+    return filters.on_bsub(i, z, replace(m, filters=kept), rules)
+
+
+def asks_back(i, z, m, rules):
+    i, sends = filters.on_bquery(i, z, m, rules)
+    return Reaction(i, (*sends, Send(z, BqueryNumber(m.subscriber, i.number(m.subscriber)))))
+
+
+@pytest.mark.parametrize(
+    ("replacements", "difference"),
+    [
+        ({clients.attach: forgets_filters_while_away}, "but should be SUB(f2)"),
+        ({clients.on_filters: corrects_one_filter}, "sequence number of s1"),
+        ({filters.on_bsub: keeps_obsolete_filters}, "has f1 for s1: true, but should be false"),
+        ({filters.on_bquery: asks_back}, "BQUERYs for s1"),
+    ],
+)
+def test_a_variant_that_mishandles_filters_fails(replacements, difference):
+    names = "empty-handed-move", "branch-cut-off-unsubscribes", "filters-change-while-away"
+    mismatch = check(*names, replacements=replacements).mismatch
+    assert any(difference in line for line in mismatch.differences), mismatch.lines()
+
+
 def test_a_variant_with_malformed_messages_does_not_pass():
     result = check("client-there-and-back", replacements={turns.merge_turns: sends_bare_names})
     assert not result.passed
@@ -238,10 +319,10 @@ def test_an_interrupt_is_passed_on():
 
 
 def test_scenarios_outside_the_assumptions_are_counted():
-    result = check("crash-volatile", "loss-detected", "loss-silent-event", "merge-reroot")
+    result = check("crash-volatile", "loss-detected", "loss-silent-event", "late-heartbeat")
     assert not result.passed
     assert result.skipped == {
         "a crash erases a broker's state": 1,
         "messages can be lost": 2,
-        "no subscriber is known to all brokers at the start": 1,
+        "it has no subscriber": 1,
     }

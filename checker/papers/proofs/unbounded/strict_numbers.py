@@ -24,6 +24,9 @@ class StrictOracle(Oracle):
     def __init__(self, minimum: Mapping[str, int], deadline: float | None) -> None:
         super().__init__(deadline)
         self.refusal: str | None = None  # stored, since a handler may catch the exception
+        # A symbol then hashes to 0. So a table finds every key that equals it, provided that the
+        # only plain number among the keys is 0.
+        self.allows_hash = False
         for name, least in minimum.items():
             self.assume_at_most(least, self.symbol(name))
         self._start = self._path
@@ -55,8 +58,12 @@ class StrictInt(SymbolicInt):
     __class__ = int  # type: ignore[assignment]  # for `isinstance` and `match`
     oracle: StrictOracle
 
-    __hash__ = refusing("it hashes a number, as a set or a dict does")
     __str__ = __repr__ = __format__ = refusing("it turns a number into text")
+
+    def __hash__(self) -> int:
+        if not self.oracle.allows_hash:
+            self.oracle.refuse("it hashes a number, as a set or a dict does")
+        return 0
 
     def _plus(self, other: object, sign: int) -> SymbolicInt | None:
         total = super()._plus(other, sign)

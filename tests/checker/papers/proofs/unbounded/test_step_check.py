@@ -1,11 +1,17 @@
 """Single steps of a broker are compared with the abstract ones for all sequence numbers."""
 
+from dataclasses import replace
+
 import pytest
 
 import roamcheck
-from roamcheck.checker.papers.proofs.unbounded import step_check
+from roamcheck.checker.papers import mutants
+from roamcheck.checker.papers.proofs.unbounded import filter_steps, step_check
 from roamcheck.checker.papers.proofs.unbounded.step_check import check_steps
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
+from roamcheck.spec.repaired import mftr_alg3_filters as filters
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Send
 
 
 @pytest.fixture(autouse=True)
@@ -33,6 +39,57 @@ def test_a_fault_that_needs_a_large_number_is_shown(change, difference):
     result = check_with_number(change)
     assert not result.passed
     assert difference in result.mismatch.differences[0]
+
+
+@pytest.mark.parametrize("cap", [lambda t: min(t, 255), lambda t: t if t < 255 else 255])
+def test_a_broker_that_caps_versions_is_shown(cap, monkeypatch):
+    with_stamp = ArrowBroker.with_stamp
+    monkeypatch.setattr(ArrowBroker, "with_stamp", lambda i, s, t: with_stamp(i, s, cap(t)))
+    difference = "version that b1 has of the filters of s1: 255, but should be"
+    assert any(difference in line for line in check_steps().mismatch.differences)
+
+
+def test_a_broker_that_caps_only_the_versions_in_its_messages_is_shown():
+    """The abstract state has these versions only as keys of a table."""
+
+    def send_filters(i, s, z, c):
+        to, message = filters.send_filters(i, s, z, c)
+        return Send(to, replace(message, t=message.t if message.t < 255 else 255))
+
+    variant = roamcheck.variant("mft-pubsub-r", {filters.send_filters: send_filters})
+    differences = check_steps(variant=variant).mismatch.differences
+    assert any("with version 255" in line for line in differences)
+
+
+def check_with_guard(guard, monkeypatch):
+    mutant = replace(mutants.MUTANTS["mftr-3-l36-never"], name="other-guard", replacement=guard)
+    monkeypatch.setitem(mutants.MUTANTS, mutant.name, mutant)
+    return check_steps(mutant=mutant.name)
+
+
+@pytest.mark.parametrize("guard", ["True", "m.t != i.number(s)", "m.t >= i.number(s)"])
+def test_a_broker_without_the_guard_against_late_requests_is_shown(guard, monkeypatch):
+    assert "receives SUB" in check_with_guard(guard, monkeypatch).mismatch.step
+
+
+def test_a_guard_that_is_only_written_differently_passes(monkeypatch):
+    assert check_with_guard("i.number(s) + 1 <= m.t", monkeypatch).passed
+
+
+def test_a_replaced_handler_that_changes_nothing_passes(monkeypatch):
+    monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
+
+    def on_mig(i, s, m, rules):
+        return filters.on_mig(i, s, m, rules)
+
+    assert check_steps(variant=roamcheck.variant("mft-pubsub-r", {filters.on_mig: on_mig})).passed
+
+
+def test_an_abstract_protocol_that_ignores_all_late_requests_is_shown(monkeypatch):
+    """The real broker cannot tell that a request is late, so only the abstract steps differ."""
+    ignoring = replace(filter_steps.receive_late, effect=lambda s, i, h: None)
+    monkeypatch.setattr(filter_steps, "receive_late", ignoring)
+    assert check_steps().mismatch.step.endswith("which has left")
 
 
 def hides_the_refusal(t):
@@ -72,8 +129,10 @@ def test_a_use_of_a_number_that_cannot_be_followed_does_not_pass(change, reason)
     ("mutant", "difference"),
     [
         ("mftr-1-l7-no-flush", "copies of e1 that b1 queues for s1: 1, but should be 0"),
-        ("mftr-4-l80-not-greeted", "b5 is not greeted"),
-        ("mftr-3-l68-claims", "b1 sends a claim for s1, which all brokers know"),
+        ("mftr-4-l80-not-greeted", "b1 is the joiner on its link to b5: false, but should be true"),
+        ("mftr-3-l68-claims", "version in a claim for s1 from b1 to b2: 1, but should be none"),
+        ("mftr-3-l39-no-other-filters", "b1 has f1 for s1: false, but should be true"),
+        ("mftr-4-l84-not-greeted", "b2 is not greeted"),
     ],
 )
 def test_a_mutant_is_reported_with_its_difference(mutant, difference):

@@ -233,19 +233,20 @@ def test_other_steps_that_could_repeat_forever_are_refuted(step, effect, monkeyp
     assert refuted([step]) == [f"{step.name} lowers the measure"]
 
 
-def test_handlers_that_exchange_queries_forever_lose_only_termination(tmp_path, monkeypatch):
+def test_handlers_that_exchange_queries_forever_violate_termination(tmp_path, monkeypatch):
+    scenarios = [load_scenario("branch-cut-off-unsubscribes")]
+
     def check_one_scenario(*arguments, **options):
-        scenarios = [load_scenario("branch-cut-off-unsubscribes")]
         refinement = check_refinement(*arguments, **options, scenarios=scenarios)
         return replace(refinement, unfinished=None)  # one scenario cannot take every step
 
     monkeypatch.setattr(transfer, "check_refinement", check_one_scenario)
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
-    monkeypatch.setattr(witness, "scenarios_by_size", list)
+    monkeypatch.setattr(witness, "scenarios_by_size", lambda: scenarios)
     path = tmp_path / "echo.py"
     path.write_text(ECHO)
     names = ["no-duplicate", "eventual-quiescence", "eventual-delivery"]
     process = roamcheck("prove", str(path), "-v", *(f"--property={name}" for name in names))
     verdicts = dict(re.findall(r"printed +(\w\S+) +(\w+)", process.stdout))
     assert verdicts == dict(zip(names, ["unknown", "violated", "violated"], strict=True))
-    assert "can repeat forever" in process.stdout
+    assert "receive bquery" in process.stdout  # the step at which they leave the abstract protocol

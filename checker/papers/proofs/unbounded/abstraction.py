@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.model import interface as real
 from roamcheck.model.compiler.layout import HALF_OPEN, SlotName
+from roamcheck.model.papers.initial import initial_client
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.overlay import Overlay
 from roamcheck.spec import messages as m
@@ -321,10 +322,8 @@ class View:
         `client` is the state, before the step, of the subscriber that the step names.
         """
         arguments = dict(step.arguments)
-        calls = []
-        if not step.kind.is_node_step:  # a move first records the rest that it ends, if any
-            calls += [may(protocol.must_know, i) for i in sorted(self.layout.first_brokers)]
-            calls.append(may(protocol.is_gone))
+        # A move first records the rest that it ends, if any.
+        calls = [] if step.kind.is_node_step else self.rest_calls()
         failed = [pair for pair in before.links if pair not in after.links]
         calls += [must(link_steps.fail_link, *pair) for pair in failed]
         # Depending on the scenario's settings, either end may notice the failure and take back its
@@ -343,6 +342,32 @@ class View:
                 joiner = arguments.get("broker") or (u if after.parent(u) == v else v)
                 calls.append(must(link_steps.open_link, joiner, v if joiner == u else u))
         return tuple(calls)
+
+    def start_calls(self) -> Calls:
+        """Return the steps from the abstract initial state to the scenario's first state."""
+        overlay, scenario = self.layout.initial_overlay, self.layout.scenario
+        calls = []
+        for u, v in overlay.links:
+            ends = (u, v) if overlay.parent(u) == v else (v, u)
+            calls += [must(link_steps.open_link, *ends), must(link_steps.receive_bmig, *ends)]
+        (declared,) = (s for s in scenario.subscribers if s.name == self.subscriber)
+        if declared.at is None:
+            return tuple(calls)
+        home = m.BrokerId(declared.at)
+        client: Any = initial_client(self.layout, self.subscriber, None, declared.filters)
+        calls += self.subscriber_calls("attach", {"to": home}, client)
+        if scenario.settled:  # each SUB has reached the home's component
+            links = [(z, i) for i, z in overlay.tree(home).items() if z]
+            for t, f in enumerate(client.wants, 1):
+                change = t, t - 1, SUB if f == self.filter else OMITS
+                calls.append(must(filter_steps.receive_request, home, False))
+                calls += [must(filter_steps.receive_change, *link, *change) for link in links]
+        return (*calls, *self.rest_calls())
+
+    def rest_calls(self) -> list[AbstractStep]:
+        """Return the steps that record a rest. `spec/rest.py` asks only brokers of publishers."""
+        brokers = sorted(self.layout.first_brokers)
+        return [*(may(protocol.must_know, i) for i in brokers), may(protocol.is_gone)]
 
     def subscriber_calls(
         self, action: str, arguments: dict[str, str], client: Subscriber

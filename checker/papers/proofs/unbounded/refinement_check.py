@@ -2,7 +2,7 @@
 
 The proof about that model, the *abstract protocol*, carries over to a real execution if:
 
-* its first state maps to an abstract state that satisfies the invariant;
+* its first state maps to a state that the abstract protocol can reach;
 * each real step maps to the abstract steps that `abstraction.py` lists for it, possibly none;
 * each quiescent state maps to a quiescent abstract state, which owes as much; and
 * the real properties follow from the abstract ones. To test this, the search checks the real
@@ -46,7 +46,6 @@ from roamcheck.spec.readings import PRINTED, Readings
 
 from .abstraction import Calls, Fact, View, abstract_state
 from .filter_steps import receive_late
-from .invariant import is_initial
 from .protocol import STEPS
 from .routing_steps import publish, publish_match_of_f
 from .scenarios import all_scenarios, configurations, quick_scenarios, why_skipped
@@ -159,7 +158,7 @@ class AbstractGraph:
         self.sequences = Numbering()  # numbers a real step's calls, and if it must make progress
         self.images: dict[tuple[int, ...], int] = {}  # the facts of all slots -> their state
         self.matched: set[tuple[int, int, int]] = set()  # transitions known to be valid
-        self.initial: set[int] = set()  # states known to satisfy the invariant
+        self.initial: set[int] = set()  # first states known to be reachable
 
     def image(self, facts: tuple[int, ...]) -> int:
         """Return the index of the abstract state for `facts`, the ids of each slot's `Fact`s."""
@@ -290,9 +289,14 @@ class RefinementSearch(MemoizedSearch):
 
     def check_initial_state(self) -> None:
         for view, image in zip(self.views, self.images[0], strict=True):
-            if image not in self.abstract.initial and not is_initial(self.abstract.states[image]):
-                problem = f"For {view}, the first state breaks the abstract invariant."
-                self.fail((), "initial state", problem)
+            if image in self.abstract.initial:
+                continue
+            first = self.abstract.states[image]
+            reached = view.outcomes(State(first.brokers), view.start_calls())
+            differences = min((view.differences(first, state) for state, _ in reached), key=len)
+            if differences:
+                problem = f"For {view}, the abstract protocol does not reach the first state:"
+                self.fail((), "initial state", problem, differences)
             self.abstract.initial.add(image)
 
     def check_quiescence(self, i: int) -> None:

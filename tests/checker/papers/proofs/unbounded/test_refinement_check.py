@@ -100,6 +100,12 @@ def test_an_abstract_rest_must_record_what_a_real_rest_records(step, name, probl
     assert problem in mismatch.problem
 
 
+def test_a_scenario_may_start_with_the_floods_of_its_first_subs():
+    scenario = load_scenario("subscribe-from-scratch")
+    instant = replace(scenario, assume=replace(scenario.assume, client_links="instant"))
+    assert check_refinement(scenarios=[instant]).mismatch is None
+
+
 def test_an_abstract_obligation_must_last_as_long_as_the_real_one(monkeypatch):
     detach = subscriber_steps.detach
 
@@ -242,6 +248,12 @@ def test_a_variant_that_mishandles_filters_fails(replacements, difference):
     names = "empty-handed-move", "branch-cut-off-unsubscribes", "filters-change-while-away"
     mismatch = check(*names, replacements=replacements).mismatch
     assert any(difference in line for line in mismatch.differences), mismatch.lines()
+
+
+def test_a_wrong_first_state_is_reported_with_its_difference():
+    mismatch = check("subscribe-from-scratch", replacements={clients.attach: sends_no_mig}).mismatch
+    assert mismatch.kind == "initial state"
+    assert any("none, but should be SUB(f1)" in line for line in mismatch.differences)
 
 
 def test_a_variant_with_malformed_messages_does_not_pass():

@@ -11,7 +11,7 @@ from .filter_invariant import (
 )
 from .late_invariant import LATE_EFFECTS, LATE_NUMBERS
 from .routing_invariant import ARROWS, COPIES, EVENT, HOMES, LINKS
-from .state import SUB, Condition, State
+from .state import Condition, State
 
 Conjuncts = tuple[Condition, ...]
 
@@ -37,17 +37,3 @@ def name_of(condition: Condition) -> str:
 def broken_conjuncts(state: State) -> list[str]:
     """Name the parts of the invariant that a concrete state violates."""
     return [name_of(conjunct) for conjunct in INVARIANT if not conjunct(state)]
-
-
-def is_initial(state: State) -> bool:
-    """Return whether the theorems apply to a scenario that starts in `state`, which has no ghosts.
-
-    They apply from any state that satisfies the invariant. A scenario starts with its first SUBs in
-    flight, or at the rest after them, so that is the history which the ghosts are given.
-    """
-    s = state.copy()
-    s.first = s.sent
-    s.told = max((t for t, k in s.up.items() if k == SUB), default=0)
-    for x, t in s.version.items():
-        s.made[t], s.holds[t], s.must[x] = True, s.has[x], s.wants
-    return not broken_conjuncts(s)

@@ -28,7 +28,6 @@ from roamcheck.checker.papers.proofs.unbounded.invariant import (
     GROUPS,
     INVARIANT,
     broken_conjuncts,
-    is_initial,
 )
 from roamcheck.checker.papers.proofs.unbounded.link_steps import fail_link, open_link, receive_bmig
 from roamcheck.checker.papers.proofs.unbounded.obligations import (
@@ -49,7 +48,6 @@ from roamcheck.checker.papers.proofs.unbounded.protocol import (
 )
 from roamcheck.checker.papers.proofs.unbounded.routing_steps import publish_match_of_f, receive_turn
 from roamcheck.checker.papers.proofs.unbounded.state import (
-    LOST,
     SUB,
     SUBSCRIBER,
     UNS,
@@ -355,15 +353,6 @@ def test_the_example_run_is_a_model_of_the_formulas_that_z3_is_given():
         assert is_valid(z3.And(in_before(is_enabled(step)), is_same), *bound, *keys), step
     assert is_valid(in_state(after)(z3.And(invariant, holds(is_quiescent))))
     assert not is_valid(z3.BoolVal(False))
-
-
-def test_a_scenario_may_start_before_or_after_its_first_subs():
-    states = [s for *_, s in transitions(SCRIPT[:5])]
-    for state in (State(BROKERS), states[1], states[-1]):
-        real = {name: getattr(state, name) for name, d in VARIABLES.items() if not d["ghost"]}
-        assert is_initial(State(BROKERS, **real))
-    states[-1].next_hop["b3"] = LOST
-    assert not is_initial(states[-1])
 
 
 @pytest.mark.parametrize("seed", range(10))

@@ -72,9 +72,9 @@ ENUMERATED = space.EnumerationBounds(
 
 def own_scenarios() -> Iterator[Scenario]:
     """Yield the scenarios that lie beside this module."""
-    for name in ("first-subs-race.toml", "flapping-link.toml", "stale-filters.toml", "tour.toml"):
-        text = (resources.files(__package__) / name).read_text(encoding="utf-8")
-        yield parse_scenario(text, where=name)
+    for name in ("first-subs-race", "flapping-link", "many-filters", "stale-filters", "tour"):
+        text = (resources.files(__package__) / f"{name}.toml").read_text(encoding="utf-8")
+        yield parse_scenario(text, where=f"{name}.toml")
 
 
 def quick_scenarios() -> Iterator[Scenario]:

@@ -23,7 +23,7 @@ from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_ref
 from roamcheck.checker.papers.proofs.unbounded.state import VARIABLES
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.algorithms import clients
-from roamcheck.spec.messages import BqueryNumber, PubFor, Turn
+from roamcheck.spec.messages import BqueryNumber, BsubClaim, PubFor, Turn
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg2_events as events
@@ -287,6 +287,54 @@ def test_the_tour_finds_bugs_that_need_size(replacements):
     variant = roamcheck.variant("mft-pubsub-r", replacements)
     tour = [scenario for scenario in scenarios.quick_scenarios() if scenario.name == "tour"]
     assert check_refinement(variant=variant, scenarios=tour).mismatch.kind == "step"
+
+
+def adds_one_listed_filter(i, s, listed):
+    return filters.add_missing(i, s, listed[:1])
+
+
+def reads_two_filters(s, m, rules):
+    return clients.on_filters(s, replace(m, filters=m.filters[:2]), rules)
+
+
+def drops_one_obsolete_filter(s, m, rules):
+    ignored = [f for f in m.filters if f not in s.wants][1:]
+    seen = tuple(f for f in m.filters if f not in ignored)
+    return clients.on_filters(s, replace(m, filters=seen), rules)
+
+
+def only_first(kind, reaction):
+    later = [send for send in reaction.sends if isinstance(send[1], kind)][1:]
+    return Reaction(reaction[0], tuple(send for send in reaction.sends if send not in later))
+
+
+def floods_to_one_neighbour(i, z, m, rules):
+    return only_first(BsubClaim, filters.on_bsub(i, z, m, rules))
+
+
+def queries_one_subscriber(i, z, m, rules):
+    return only_first(BqueryNumber, links.on_bmig(i, z, m, rules))
+
+
+def updates_one_subscriber(i, z, m, rules):
+    return only_first(BsubClaim, links.on_bmig(i, z, m, rules))
+
+
+@pytest.mark.parametrize(
+    "replacements",
+    [
+        {filters.add_missing: adds_one_listed_filter},
+        {clients.on_filters: reads_two_filters},
+        {clients.on_filters: drops_one_obsolete_filter},
+        {filters.on_bsub: floods_to_one_neighbour},
+        {links.on_bmig: queries_one_subscriber},
+        {links.on_bmig: updates_one_subscriber},
+    ],
+)
+def test_many_filters_finds_bugs_that_need_several_of_a_kind(replacements):
+    variant = roamcheck.variant("mft-pubsub-r", replacements)
+    chosen = [scenario for scenario in scenarios.own_scenarios() if scenario.name == "many-filters"]
+    assert check_refinement(variant=variant, scenarios=chosen).mismatch.kind == "step"
 
 
 def one_pub_per_target(i, z, m, rules):

@@ -28,6 +28,7 @@ protocol = variant("mft-pubsub-r", {{alg.on_pub: on_pub}})
 def search_only(monkeypatch):
     """To save time, compare on a few scenarios, and seek a violation only in the named ones."""
     few = ("client-there-and-back", "link-lost-and-found", "filters-change-twice")
+    few += ("stranger-then-merge", "subscribe-here-then-there", "subscribe-then-unsubscribe")
     monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: map(load_scenario, few))
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
 

@@ -275,20 +275,6 @@ def serves_two_targets(i, z, m, rules):
     return events.on_pub(i, z, PubFor(m.event, m.targets[:2]), rules)
 
 
-@pytest.mark.parametrize(
-    "replacements",
-    [
-        {turns.flush: flushes_two_events},
-        {turns.on_turn: ignores_turns_at_a_hub},
-        {events.on_pub: serves_two_targets},
-    ],
-)
-def test_the_tour_finds_bugs_that_need_size(replacements):
-    variant = roamcheck.variant("mft-pubsub-r", replacements)
-    tour = [scenario for scenario in scenarios.quick_scenarios() if scenario.name == "tour"]
-    assert check_refinement(variant=variant, scenarios=tour).mismatch.kind == "step"
-
-
 def adds_one_listed_filter(i, s, listed):
     return filters.add_missing(i, s, listed[:1])
 
@@ -321,19 +307,22 @@ def updates_one_subscriber(i, z, m, rules):
 
 
 @pytest.mark.parametrize(
-    "replacements",
+    ("name", "replacements"),
     [
-        {filters.add_missing: adds_one_listed_filter},
-        {clients.on_filters: reads_two_filters},
-        {clients.on_filters: drops_one_obsolete_filter},
-        {filters.on_bsub: floods_to_one_neighbour},
-        {links.on_bmig: queries_one_subscriber},
-        {links.on_bmig: updates_one_subscriber},
+        ("tour", {turns.flush: flushes_two_events}),
+        ("tour", {turns.on_turn: ignores_turns_at_a_hub}),
+        ("tour", {events.on_pub: serves_two_targets}),
+        ("many-filters", {filters.add_missing: adds_one_listed_filter}),
+        ("many-filters", {clients.on_filters: reads_two_filters}),
+        ("many-filters", {clients.on_filters: drops_one_obsolete_filter}),
+        ("many-filters", {filters.on_bsub: floods_to_one_neighbour}),
+        ("many-filters", {links.on_bmig: queries_one_subscriber}),
+        ("many-filters", {links.on_bmig: updates_one_subscriber}),
     ],
 )
-def test_many_filters_finds_bugs_that_need_several_of_a_kind(replacements):
+def test_the_scenarios_without_races_find_bugs_that_need_size(name, replacements):
     variant = roamcheck.variant("mft-pubsub-r", replacements)
-    chosen = [scenario for scenario in scenarios.own_scenarios() if scenario.name == "many-filters"]
+    chosen = [scenario for scenario in scenarios.quick_scenarios() if scenario.name == name]
     assert check_refinement(variant=variant, scenarios=chosen).mismatch.kind == "step"
 
 

@@ -109,11 +109,11 @@ def test_a_mutant_that_departs_is_violated_or_unknown_and_its_step_is_printed(se
     assert "theorems" not in text
 
 
-def test_a_mutant_that_fails_only_outside_the_abstraction_is_violated(search_only):
+def test_a_mutant_that_mishandles_filters_departs_and_is_violated(search_only):
     search_only("moves-to-a-joining-broker")
     code, record = prove("routing-converged", "--mutant=mftr-3-l64-never")
     assert (code, record["verdict"]) == (1, "violated")
-    assert record["unbounded"]["refinement"]["passed"]
+    assert not record["unbounded"]["refinement"]["passed"]
     assert not record["unbounded"]["proved"]
 
 

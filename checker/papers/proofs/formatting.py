@@ -28,9 +28,10 @@ from .prover import (
     scope_of,
 )
 from .transfer import UnboundedProof
+from .unbounded.abstraction import AbstractStep
 from .unbounded.example import SUMMARY, example_run
 from .unbounded.invariant import INVARIANT, name_of
-from .unbounded.theorems import ASSUMPTIONS
+from .unbounded.theorems import ASSUMPTIONS, BY_HAND, NOT_COVERED
 from .witness import NoWitness, Witness
 
 # The label of each verdict's row, the worst first.
@@ -96,7 +97,10 @@ def ending_of(proofs: Sequence[Proof], code: ExitCode) -> Ending:
     if code is ExitCode.HOLDS:
         headline += ", for runs of any length within these limits"
     word = Word.of(code, has_failed=worst.verdict == VIOLATED)
-    return Ending(word, headline, cause_of(worst), facts=facts, exit_code=code)
+    # The theorems' limits must stay on the last screen, so their long statements go above it.
+    has_theorems = any(fact.label == "theorems" for fact in facts)
+    aside = ("theorems", "assumes", "scope") if has_theorems else ()
+    return Ending(word, headline, cause_of(worst), facts=facts, exit_code=code, aside=aside)
 
 
 def cause_of(proof: Proof) -> str:
@@ -187,29 +191,24 @@ def unbounded_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
     if theorems := {p.property: a.theorem for p, a in attempts if a.obstacle is None}:
         yield Fact(
             "covers",
-            f"the theorems are about an abstract {REPAIRED} with one subscriber and one event, for"
-            " any number of brokers, links, moves and messages in flight",
+            f"an abstract {REPAIRED}, from the first SUB to the last delivery, for any number of"
+            " brokers, links, moves and messages in flight",
         )
+        yield Fact("by hand", f"not checked by Z3: {', '.join(BY_HAND)}")
+        yield Fact("excludes", ", ".join(NOT_COVERED))
         # Always show the statements of the theorems, since several name their exceptions.
         yield from (Fact("theorems", f"{n}: {each.statement}") for n, each in theorems.items())
         yield Fact("assumes", titled("for the theorems", ASSUMPTIONS))
         steps = plural(len(example_run()), "step")
         yield detail("example", f"the assumptions can be satisfied: in a run of {steps}, {SUMMARY}")
-    if checked := {p.protocol: a.refinement for p, a in attempts if a.refinement.passed}:
-        yield Fact(
-            "checked",
-            "on small sizes, not proved: that the handlers follow the abstract protocol for each"
-            " subscriber and event, in the ideal and the real world. A fault that shows only in"
-            " other scenarios may be missed",
-        )
-        yield from (Fact("checked", f"{name}: {each.summary()}") for name, each in checked.items())
-    if agreed := {p.protocol: a.single_steps for p, a in attempts if a.single_steps.passed}:
-        yield Fact(
-            "checked",
-            "with Z3 for all sequence numbers: that single steps of one broker follow the abstract"
-            " protocol, from a selection of small states",
-        )
-        yield from (Fact("checked", f"{name}: {each.summary()}") for name, each in agreed.items())
+    if compared := {p.protocol: a for p, a in attempts if a.refinement.passed}:
+        yield Fact("checked", "not proved: that the Python handlers follow the abstract protocol")
+    for name, attempt in compared.items():
+        owner = f"{name}: " if len(compared) > 1 else ""
+        yield Fact("checked", f"{owner}in {attempt.refinement.summary()}")
+        if attempt.single_steps.passed:
+            yield Fact("checked", f"{owner}in single steps of a broker, for all sequence numbers")
+            yield detail("steps", f"{owner}{attempt.single_steps.summary()}")
 
 
 def format_departures(proofs: Sequence[Proof]) -> Iterator[str]:
@@ -270,7 +269,7 @@ def _unbounded_record(proof: UnboundedProof) -> dict[str, Any]:
         "why": proof.obstacle,
         "statement": proof.theorem.statement,
         "assumptions": list(ASSUMPTIONS),
-        "example_run": [f"{step.name}({', '.join(brokers)})" for step, brokers in example_run()],
+        "example_run": [str(AbstractStep(*action)) for action in example_run()],
         "obligations": proof.obligations,
         "refinement": proof.refinement.to_json(),
         "single_steps": proof.single_steps.to_json(),

@@ -373,10 +373,8 @@ def record_unbounded(proof: Proof, unbounded: UnboundedProof) -> None:
         proof.reason = ""
         proof.reached = unbounded.reached
     elif unbounded.obstacle is None:
-        caveats = [unbounded.theorem.caveat]
         if proof.verdict == UNKNOWN:
-            caveats.insert(0, f"only for subscribers that all brokers know: {proof.reason}")
-        proof.reason = "; ".join(filter(None, caveats))
+            proof.reason = f"only for the abstract protocol: {proof.reason}"
         proof.verdict = PROVED
     elif proof.verdict == PROVED:
         proof.reason = f"only for up to five brokers: {unbounded.obstacle}"

@@ -118,7 +118,7 @@ class Transfer:
 
         Return None without searching if the handlers are unmodified and match the abstract
         protocol. Modified handlers are always searched: they may fail in a case that the
-        abstraction omits, such as a new subscriber.
+        comparison omits, such as a larger scenario.
         """
         mismatch = self.refinement.mismatch
         if THEOREMS[name].needs_termination and self.refinement.divergence is not None:

@@ -142,9 +142,9 @@ def prove(
     The proofs cover runs of any length. The invariants are well-formed, one-next-hop,
     timestamp-bound, timestamps-never-go-back, arrow and no-hop-cycle.
 
-    For mft-pubsub-r, arrow, no-duplicate, delivered, the convergence of routing and termination are
-    proved for any number of brokers. That proof is about an abstract protocol, with which the
-    handlers are compared in small scenarios.
+    For mft-pubsub-r, arrow, no-duplicate, delivered, the convergence of filters and routes, and
+    termination are proved for any number of brokers. That proof is about an abstract protocol, with
+    which the handlers are compared in small scenarios and in single steps.
 
     If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.
@@ -216,7 +216,17 @@ def prove_all(
     started = time.monotonic()
     proofs = []
     interrupted = False
-    with report.status() as observe:
+    latest = "starting"
+
+    def observe(text: str) -> None:
+        nonlocal latest
+        latest = text
+        show(text)
+
+    def log_line(seconds: float) -> str | None:
+        return None if report.has_status_line() else f"{latest}, {seconds:,.0f} s"
+
+    with report.status() as show, report.periodic_log(log_line):
         shared = prover.Prover(
             mutant=options["mutant"],
             deadline=started + options["timeout"],

@@ -53,7 +53,7 @@ def test_an_accident_fails_strict_hunts_and_scopes(how):
 
 def test_pytest_is_told_the_sizes(roamcheck, request):
     roamcheck(greeters, params={"how": "raise"}, **RUNS).holds("hears_each_once")
-    line = dict(request.node.user_properties)["roamcheck-omitted"]
+    line = next(text for key, text in request.node.user_properties if key == "roamcheck-omitted")
     assert line.endswith("(not three); the others have 2, 4 nodes")
     request.node.user_properties.clear()  # to keep it out of this suite's own summary
 

@@ -6,7 +6,12 @@ import pytest
 
 from roamcheck.checker.papers.proofs import arrow_links, prover, transfer, witness
 from roamcheck.checker.papers.proofs.unbounded import refinement_check, step_check
-from roamcheck.checker.papers.proofs.unbounded.theorems import ASSUMPTIONS, THEOREMS
+from roamcheck.checker.papers.proofs.unbounded.theorems import (
+    ASSUMPTIONS,
+    BY_HAND,
+    NOT_COVERED,
+    THEOREMS,
+)
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.repaired.state import ArrowBroker
 from support.commands import roamcheck
@@ -66,7 +71,9 @@ def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monk
         assert record["single_steps"]["passed"]
         assert record["statement"] in text
     assert all(assumption in text for assumption in ASSUMPTIONS)
-    assert "checked on small sizes, not proved" in text
+    last_screen = " ".join(" ".join(process.stdout.splitlines()[-23:]).split())
+    limits = (*BY_HAND, *NOT_COVERED, "not proved: that the Python handlers follow")
+    assert [each for each in ("PASSED", *limits) if each not in last_screen] == []
 
 
 def test_a_variant_that_behaves_like_the_original_is_only_checked(tmp_path, search_only):

@@ -29,7 +29,7 @@ CONNECTION_LEGEND = (
 )
 UNFOLD = '<label><input type="checkbox" id="unfold"> show every step</label>'
 LEGEND = (
-    "✕ marks a message that never arrives. Use the arrow keys to step. Click a node for its"
+    "✕ marks a message that does not arrive. Use the arrow keys to step. Click a node for its"
     " state, or a message for its fields."
 )
 

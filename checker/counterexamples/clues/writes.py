@@ -52,6 +52,8 @@ def last_writes(case: Investigation, reads: Sequence[Read], end: int) -> Iterato
         for node, path in [each for each in pending if case.changes(each[0], number)]:
             old, new = (value_at(case.node(node, k), path) for k in (number - 1, number))
             if differ(old, new):
+                if not case.is_relevant_write(number, node, path):
+                    continue
                 pending.remove((node, path))
                 yield Write(number, node, *narrowed(path, old, new))
             elif new is not ABSENT and (node, path) not in chosen and len(rerun) < MAX_RERUNS:

@@ -85,7 +85,8 @@ def displayed_violation(trace: Trace) -> Violation | None:
         elif not (
             trace.is_witness or trace.violation.describes_failure or trace.property == NO_EXCEPTION
         ):
-            text = f"expected: {text}"  # alone, the condition would read as a success
+            # Alone, the condition would read as a success.
+            text = f'it is not true that "{text.strip().removesuffix(".")}"'
     if cause := trace.exit_cause:
         text += f", after {cause.summary}"
     return Violation(text, values)

@@ -24,6 +24,7 @@ from .fates import (
     FATE_TEXTS,
     HELD,
     IN_FLIGHT,
+    LOST,
     RETURNED,
     ExecutedStep,
     Unsent,
@@ -139,6 +140,7 @@ def track_messages(
                     # Equal messages cannot be told apart, so take the oldest.
                     message = candidates[0]
                     message.fate = DROPPED
+                    message.ended_at = now
                     is_queued = (u, v) in slots.returns.values()
                     if not is_queued and is_returnable(message) and not is_crashed(executed, u):
                         message.fate = RETURNED
@@ -146,7 +148,7 @@ def track_messages(
                 else:  # a connection loses its newest messages
                     message = candidates[-1]
                     message.fate = CUT_OFF
-                message.ended_at = now
+                    message.ended_at = now
             for payload in added:
                 names = executed.names_after if slots.live else None
                 sent.append(sent_message(key, payload, now, names))
@@ -179,9 +181,10 @@ def track_returns(slots: LinkSlots, executed: ExecutedStep, messages: list[Track
     for slot, channel in slots.returns.items():
         for payload in multiset_difference(after[slot], before[slot]):
             for message in copies_of(payload, channel, messages):
-                # The message was dropped in this step, or `unsent_message` marked it as returned
-                # too early.
-                if message.ended_at == now and (message.fate == DROPPED or message.returned_at):
+                # The message was dropped or lost in this step, or `unsent_message` marked it as
+                # returned too early.
+                is_undelivered = message.fate in (DROPPED, LOST) or message.returned_at
+                if message.ended_at == now and is_undelivered:
                     message.fate = RETURNED
                     message.returned_at = None
                     break

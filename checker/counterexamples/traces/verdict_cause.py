@@ -47,13 +47,12 @@ def cause_line(trace: Trace) -> str:
     first, _, rest = violation.conjunct.strip().partition("\n")
     if rest:
         first += " …"
-    link = "; it fails because " if first.startswith("expected: ") else ", because "
     shown = () if reasons else violation.values[:MAX_VALUES]
     values = [(name, text, item_rank(earlier_node_texts(trace, name), ())) for name, text in shown]
     for limit in VALUE_LIMITS:
         line = cut_middle(first, 2 * limit if values or reasons else 3 * limit)
         if reasons:
-            line += link + ", and ".join(each.clause(limit) for each in reasons)
+            line += ", because " + ", and ".join(each.clause(limit) for each in reasons)
         line += "".join(f"; {name} = {abridged(text, limit, rank)}" for name, text, rank in values)
         if fits(line):
             break

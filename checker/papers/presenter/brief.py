@@ -83,7 +83,8 @@ def brief_conclusion(
 ) -> list[str]:
     """Return the last line of a trace, which explains the violation.
 
-    For a property without an entry in EXPLAINERS, return lines with the violation's raw values.
+    With `-v`, the violation's raw values follow. A property without an entry in EXPLAINERS has no
+    explanation, so it always gets the values.
     """
     if trace.violation is None or trace.property not in EXPLAINERS:
         return conclusion(trace, clip)
@@ -92,4 +93,5 @@ def brief_conclusion(
     line = f"   {trace.outcome}: {sentence} {detail}".rstrip()
     if trace.property == "no-routing-loop" and not is_loop(trace):
         line += " This is a dead end, which the property forbids too."
-    return [clip(line) if clip else line]
+    values = conclusion(trace, clip)[1:] if trace.shows_code else []
+    return [clip(line) if clip else line, *values]

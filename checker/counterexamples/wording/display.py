@@ -43,6 +43,7 @@ _DISPLAY_TEXTS = {
 # Stored phrases and their display forms. No display form contains a stored phrase, so translating a
 # line twice does no harm.
 _HEADING_PHRASES = {
+    "(MFTR Algorithms 1–4)": "(our repair)",
     "), readings printed but ": "), the pseudocode as printed, except for ",
     "), readings printed": "), the pseudocode as printed",
     "), readings amended": "), with our fixes (amended is our protocol)",

@@ -25,7 +25,7 @@ from roamcheck.checker.papers.coverage.substitution import Function, function_na
 from roamcheck.checker.support.text import shell_command
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.spec.own import OWN
-from roamcheck.spec.protocols import KNOWN_PROTOCOLS, PROTOCOLS, Protocol
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS, MODULES, PROTOCOLS, Protocol
 
 from .extension import Extension, extend
 from .fingerprint import Fingerprinted, fingerprint
@@ -98,11 +98,21 @@ class Variant(Fingerprinted):
     def __repr__(self) -> str:
         return f"<Variant {self.name}>"
 
-    def summary(self) -> str:
-        replaced = ", ".join(name for module, name in self.replacements if module != OWN)
+    def summary(self, only_edits: bool = False) -> str:
+        """Say what the variant changes. Sweeps store the text that lists every replacement."""
+        bundled = {key: new for key, new in self.replacements.items() if key[0] != OWN}
+        names = [name for _, name in bundled]
+        if only_edits:
+            from .edits import edit_text
+
+            pairs = {getattr(MODULES[module], name): new for (module, name), new in bundled.items()}
+            names = [edit_text(original, pairs) for original in pairs]
+        replaced = ", ".join(filter(None, names))
         added = ", ".join(self.extension.summary())
         parts = [f"{replaced} replaced"] * bool(replaced) + [f"{added} added"] * bool(added)
-        return f"{self.base} with {' and '.join(parts) or 'handlers of its own'}"
+        is_copy = not self.is_open and bundled == self.replacements
+        otherwise = "no function edited" if is_copy else "handlers of its own"
+        return f"{self.base} with {' and '.join(parts) or otherwise}"
 
     def code(self) -> str:
         """Return `present_code()`; for a shipped variant, as the sending process computed it."""

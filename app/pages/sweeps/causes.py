@@ -101,6 +101,8 @@ def extent(cause: Row) -> str:
     else:
         where = f"with {overview.combination_name(cause)}"
     count = plural(cause["questions"], "configuration")
+    if cause["questions"] > 1:
+        count += ", whose traces may differ from this example"
     return f"In {count}. Shortest trace: {plural(cause['length'], 'step')} {where}."
 
 

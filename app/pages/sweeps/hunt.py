@@ -72,7 +72,7 @@ def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
         if rows:
             sections[title.capitalize()] = text_table(columns, rows) + note(remark)
     sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(by_cell))
-    runs = plural(sum(hunt["seeds"] for hunt in by_cell.hunts), "run")
+    runs = plural(sum(hunt["seeds"] - hunt["errors"] for hunt in by_cell.hunts), "run")
     steps = plural(sum(hunt["steps"] for hunt in by_cell.hunts), "step")
     result = [*summary.result, *reading_sentences(summary.asked)]
     overview = rates_by_cell(by_cell) if is_grid else failure_rates(summary)

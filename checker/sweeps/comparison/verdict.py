@@ -102,7 +102,7 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
             both_pass=counts["both_pass"],
             undecided=len(undecided),
             max_states=LISTED_STATES,
-            hunted=tally(sweeps["hunt"].store).outcomes.total() if "hunt" in sweeps else 0,
+            hunted=tally(sweeps["hunt"].store).runs() if "hunt" in sweeps else 0,
         ),
         unreached=tuple(map(str, totals.unreached_lines(has_failed=False, inherited=0))),
         assumptions=tuple(assumptions(stages)),

@@ -162,7 +162,7 @@ def test_a_mutant_has_a_scenario_instead_of_a_trace(tmp_path):
     [
         (lambda jobs: jobs.slice(0, 0), "has run no seed"),
         (lambda jobs: jobs.filter(pc.field("seed").is_valid()), "no seed was shrunk"),
-        (lambda jobs: with_values(jobs, outcome="error", error="x"), "ends in an error in"),
+        (lambda jobs: with_values(jobs, outcome="error", error="x"), "An error ended or prevented"),
         (
             lambda jobs: with_values(jobs, traces=[], cause_text="<i>", cause_readings=[]),
             "suspected: <i>",

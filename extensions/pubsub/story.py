@@ -193,10 +193,12 @@ def in_steps(first: int, second: int) -> str:
 
 
 def loss(trace: Trace, subscriber: str, event: str) -> Misdelivery:
-    """Describe an event that never reaches a subscriber, and say what became of its copies."""
+    """Describe an event that a subscriber is missing, and say what became of its copies."""
     fates = event_fates(EventInvestigation(trace, Subject(subscriber, event, is_missing=True)))[:2]
     details = [fate.sentence + late_return(trace, fate) for fate in sorted(fates, key=step_of)]
-    sentence = f"Subscriber {subscriber} never gets event {event}."
+    # Only a trace that repeats forever shows "never". After any other, a move may bring the event.
+    verb = "has not received" if trace.loop_start is None else "never gets"
+    sentence = f"Subscriber {subscriber} {verb} event {event}."
     cited = tuple(map(step_of, fates))
     return Misdelivery(subscriber, event, sentence, " ".join(details), is_missing=True, steps=cited)
 
@@ -205,6 +207,10 @@ def late_return(trace: Trace, fate: Fate) -> str:
     """Return a remark if the sender got the event back only after its link was up again."""
     step = trace.steps[fate.step - 1]
     peer = {"return": "from", "hear_of_end": "subscriber"}.get(step.action)
+    if step.action == "hear_of_end":
+        broker = live_node(step.presenter.nodes(step.model, step.before)[step.arguments["broker"]])
+        if not any(broker._unheard_ends[step.arguments["subscriber"]][:1]):
+            return ""  # the old connection had no message to return
     for earlier in reversed(trace.steps[: fate.step]) if peer else ():
         ends = fate.node, step.arguments[str(peer)]
         if not is_linked(world_of(earlier.after), *ends):

@@ -11,7 +11,7 @@ from roamcheck.checker.counterexamples.clues import fates
 from roamcheck.checker.counterexamples.clues.investigation import Subject
 from roamcheck.checker.counterexamples.presenter.export import format_step, mermaid
 from roamcheck.checker.hunts.networks.findings import moves_of
-from roamcheck.pubsub.story import EventInvestigation
+from roamcheck.pubsub.story import EventInvestigation, story
 from support.commands import roamcheck as run
 from support.endings import closing
 
@@ -83,7 +83,7 @@ def test_a_reordering_within_a_move_names_both_events():
 @pytest.mark.parametrize("latency", [None, (0.1, 0.2)])
 def test_a_loss_says_who_still_has_the_event(latency):
     trace = trace_of(pubsub.model(Local, Hoarder, latency=latency), "no_loss", brokers=1, moves=0)
-    assert "s1 never gets event e1:a@b1." in words(trace)
+    assert "s1 has not received event e1:a@b1." in words(trace)
     assert "s1 puts the event in `kept`, where it still is at the end" in words(trace)
     assert view_of(trace).missing_event == ("s1", "e1:a@b1")
 
@@ -121,7 +121,7 @@ def test_a_loss_names_the_step_that_evicts_the_event():
 
 def test_to_send_an_event_on_is_no_eviction():
     trace = trace_of(pubsub.model(Flushing, Asking), "no_loss", brokers=1, moves=2, overlap=2)
-    assert "never gets event e1" in words(trace)
+    assert "has not received event e1" in words(trace)
     assert "drops the event" not in words(trace)
 
 
@@ -173,3 +173,41 @@ def test_bisection_finds_the_same_step_but_claims_no_unbroken_stay(monkeypatch):
     monkeypatch.setattr(fates, "VERY_LONG", 0)
     text = "s1 puts the event in `kept`, and has it there at the end"
     assert fates.event_fates(case) == [exact._replace(text=text)]
+
+
+class Slow(Local):
+    """Keeps each event until a subscriber attaches."""
+
+    def start(self):
+        self.kept = []
+
+    def on_publish(self, event):
+        self.kept.append(event)
+
+    def on_link_up(self, other):
+        for event in self.kept:
+            self.send(other, event)
+        self.kept = []
+
+
+def test_an_event_that_a_later_move_brings_is_not_said_never_to_arrive():
+    trace = trace_of(pubsub.model(Slow, Reader), "no_loss", brokers=1)
+    assert trace.loop_start is None
+    assert "s1 has not received event e1:a@b1." in words(trace)
+    assert "puts the event in `kept`" in words(trace)
+    assert not re.search("never|lost|drops", " ".join(story(trace)))
+
+
+def test_only_a_trace_that_repeats_forever_says_never():
+    class Ticking(Hoarder):
+        def start(self):
+            super().start()
+            self.set_timer("tick")
+
+        def timeout(self, name):
+            self.set_timer("tick")
+
+    protocol = pubsub.model(Local, Ticking, periodic=["tick"])
+    trace = trace_of(protocol, "no_loss", brokers=1, moves=0)
+    assert trace.loop_start is not None
+    assert "s1 never gets event e1:a@b1." in words(trace)

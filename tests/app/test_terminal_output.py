@@ -65,7 +65,8 @@ def test_each_world_labels_its_own_assumptions(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("returned", "details"), [(False, "expected: the phone is silent;"), ("it rang", "it rang;")]
+    ("returned", "details"),
+    [(False, 'it is not true that "the phone is silent";'), ("it rang", "it rang;")],
 )
 def test_verdict_table_describes_why_a_property_is_violated(returned, details):
     def silent(phone):

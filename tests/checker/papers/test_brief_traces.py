@@ -45,7 +45,8 @@ def test_the_text_has_every_step_its_algorithm_and_the_pages_critical_step(path)
     if trace.violation is not None:
         assert f"{trace.outcome}: {violation_line(trace)}" in parts[-1]
         assert str(trace).splitlines()[-1] == text.splitlines()[-1]
-        assert trace.text(is_verbose=True).endswith("\n".join(conclusion(trace)))
+        verbose = trace.text(is_verbose=True)
+        assert verbose.endswith("\n".join([text.splitlines()[-1], *conclusion(trace)[1:]]))
     for number in re.findall(r"(?m)^◆ *(\d+)", text):
         assert int(number) == view_of(trace).marked_row
 

@@ -58,7 +58,7 @@ def test_replay_soon_reaches_step_1_and_ends_with_what_went_wrong(name, monkeypa
     assert plain[: re.search(r"(?m)^\W+1  \w", plain).start()].count("\n") <= 12
     assert violation_line(trace) in " ".join(plain.split()[-50:])
     verbose = roamcheck("replay", TRACES / f"{name}.jsonl", "-v").stdout
-    assert " ".join(verbose.split()).endswith(violation_line(trace))
+    assert " ".join(verbose.split()).count(violation_line(trace)) == 1
 
 
 def test_trace_step_detail_lists_its_pseudocode_lines_in_full():

@@ -203,4 +203,4 @@ def test_the_first_clue_names_the_step_that_erased_the_filter():
 
 def test_the_first_clue_names_a_filter_that_never_arrived():
     _, (first, *_) = clues("waiting moves")
-    assert first.text == "b1 lacks filter f2 of s1, although no message is in flight"
+    assert first.text == "b1 lacks filter f2 of s1, although the network was quiescent just before"

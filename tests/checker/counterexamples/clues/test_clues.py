@@ -423,6 +423,29 @@ def test_an_evicted_event_is_found_by_value_with_the_limit():
     assert f"In step {fate.step}, {fate.text}." in " ".join(str(trace).split())
 
 
+class Logger(pubsub.Broker):
+    def start(self):
+        self.members = set()
+        self.log = []
+
+    def on_link_up(self, client):
+        self.members.add(client)
+
+    def on_link_down(self, client):
+        self.members.discard(client)  # wrong if the client is back already
+
+    def on_publish(self, event):
+        self.log.append(event)
+        self.broadcast(self.members, event)
+
+
+def test_an_event_that_is_only_logged_gets_a_clue_on_why_it_was_not_sent():
+    options = {"brokers": 1, "topics": "a", "kinds": "reconnect", "promises": ["in_order"]}
+    stored, cause = clues_of(pubsub.model(Logger, Reader, **options))
+    assert sources(stored) == ["self.log.append(event)"]
+    assert "self.members.discard(client)" in sources(cause)
+
+
 def test_a_lost_event_of_the_papers_says_since_when_the_route_is_wrong():
     result = roamcheck.check("client-then-broker", properties=["delivered"])
     trace = result["delivered"].trace

@@ -119,7 +119,7 @@ class TraceView:
     # Otherwise it is the step that makes the violation unavoidable.
     marked_row: int | None = None
     clues: tuple[Clue, ...] = ()
-    missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it never gets
+    missing_event: tuple[str, str] | None = None  # a subscriber, and the event that it lacks
     subject: str = ""  # the event that the violation concerns
     selected_subscriber: str | None = None  # the subscriber whose next hops are shown
     subscribers: tuple[str, ...] = ()

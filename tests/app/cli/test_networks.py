@@ -39,7 +39,7 @@ def test_counterexample_is_printed_saved_and_replayed(tmp_path: Path) -> None:
         0,
         "cafe: once is violated, 5 steps",
     )
-    assert again.stdout.splitlines()[-1].startswith("once is violated: ")
+    assert again.stdout.count("once is violated: ") == 1
     changed = Path(CAFE).read_text(encoding="utf-8").replace("kept=()), [", "kept=self.kept), [")
     (tmp_path / "cafe.py").write_text(changed, encoding="utf-8")
     assert run("replay", trace, "--model", "cafe.py", cwd=tmp_path).returncode == 4

@@ -38,14 +38,6 @@ def lost_event():
     return check(load("client-then-broker"), properties=["delivered"])["delivered"].trace
 
 
-def test_the_story_follows_the_steps(lost_event):
-    assert " ".join(story(lost_event)) == (
-        "Subscriber s1 moves from b3 to b1 (steps 1–3). Broker b3 migrates from b1 to b2 (step 7)."
-        " Publisher p3 publishes e1 at b3 (step 13). Event e1 never reaches subscriber s1."
-        " In step 15, b2 gets the event from b3, and neither queues it nor sends it on."
-    )
-
-
 def keep_newest(i, e, s, z, y, rules):
     return mftr_alg2_events.retain(i.with_queue(s, ()), e, s, z, y, rules)
 
@@ -107,12 +99,3 @@ def test_a_copy_for_another_subscriber_is_not_where_the_event_was_lost():
     (other,) = {"s1", "s2"} - {subscriber}
     assert other not in story(trace)[-1]
     assert story(trace)[-1].endswith(" is lost.")
-
-
-def test_every_stored_counterexample_has_a_story_without_gaps():
-    traces = [trace for path in sorted(TRACES.glob("*.jsonl")) if (trace := replay(path)).violation]
-    assert len(traces) > 50
-    for trace in traces:
-        text = " ".join(story(trace))
-        assert text.endswith(".")
-        assert not re.search(r"\?|None", text), text

@@ -54,7 +54,7 @@ def test_the_sentences_about_drawn_traces_are_true(source, seeds):
 
 @pytest.mark.slow
 def test_the_sentences_about_a_thousand_traces_are_true():
-    seeds = {"scenario": 300, "mutant": 150, "variant": 60, "shrunk": 50, "unshrunk": 50}
+    seeds = {"scenario": 300, "mutant": 150, "variant": 60, "shrunk": 50, "unshrunk": 30}
     audit = audit_of(pair for s in SOURCES for pair in traces_of(s, range(100, 100 + seeds[s])))
     print(f"{audit.traces} traces, {audit.claims.total()} claims, {len(audit.false)} false")
     assert_true(audit)

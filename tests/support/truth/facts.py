@@ -114,13 +114,21 @@ class State:
             if hasattr(self.slots.get(client), "attached"):
                 # After a crash, a client counts as attached until it detects the disconnect.
                 is_known = client in (*self[broker].subscribers, *self[broker].publishers)
-                return self[client].attached and self[client].broker == broker and is_known
+                return self.is_at(client, broker) and is_known
         return bool({(u, v), (v, u)} & {*self.overlay.links})
 
     def is_in_range(self, u, v):
         if hasattr(self.overlay, "radio") and {u, v} <= {*self.brokers}:
             return bool({(u, v), (v, u)} & {*self.overlay.radio})
         return self.is_linked(u, v)
+
+    def is_at(self, client, b):
+        """Return whether a client takes itself to be attached to b, which may have crashed."""
+        return self[client].attached and self[client].broker == b
+
+    def unacknowledged(self, u, v):
+        line = dict(getattr(self[u], "lines", ())).get(v)
+        return line.unacknowledged if line else ()
 
     def parent(self, b):
         return dict(self.overlay.parents)[b]
@@ -248,6 +256,9 @@ class Step:
         handed_back = (Hop(*call) for call in calls("returned") if call[0] in old.brokers)
         self.got_back = Counter(h for h in handed_back if returns and event_in(h.message))
         self.returned = self.will_return + self.got_back
+        # An event in an unacknowledged frame goes back without the frame.
+        frames = (hop for hop in self.removed if hop.message is not content(hop.message))
+        self.returned |= Counter(h for h in frames if (*h[:2], content(h.message)) in self.returned)
         self.unsent |= self.will_return - self.removed - taken
         self.sent = (new.in_flight - staying) + (self.received - taken) + self.unsent
         lost = taken if self.action in ("lose", "miss") else Counter()

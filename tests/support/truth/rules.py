@@ -136,7 +136,8 @@ def stands(p, b):
 
 @rule("headline", "the heartbeat of the new leader reaches @, which reverses its next hop")
 def turns(p, b):
-    return p.does("turn", broker=b) and p.old.parent(b) != p.new.parent(b)
+    old = None if b in p.old.overlay.tops else p.old.parent(b)
+    return p.does("turn", broker=b) and old != p.new.parent(b)
 
 
 @rule("headline", "@ migrates(?: from @)? to @")
@@ -162,12 +163,12 @@ def range_changes(p, u, v, verb):
 
 @rule("headline change", "@ publishes @(?: at @)?")
 def publishes(p, c, e, b):
-    return p.new[c].published == (*p.old[c].published, e) and (not b or p.old.is_linked(c, b))
+    return p.new[c].published == (*p.old[c].published, e) and (not b or p.old.is_at(c, b))
 
 
 @rule("headline", "@ (subscribes to|unsubscribes from) @(?: at @)?")
 def subscribes(p, s, verb, f, b):
-    is_there = p.old.is_linked(s, b) if b else not p.old[s].attached
+    is_there = p.old.is_at(s, b) if b else not p.old[s].attached
     return is_there and (f in p.old[s].wants) != (f in p.new[s].wants) == (verb == "subscribes to")
 
 
@@ -181,7 +182,7 @@ def attaches(p, c, verb, b):
 @rule("headline", "@ detaches from @")
 @rule("change clue", "@ is detached from @")
 def detaches(p, c, b):
-    return p.old[c].attached and p.old[c].broker == b and not p.new[c].attached
+    return p.old.is_at(c, b) and not p.new[c].attached
 
 
 # ---- changes of nodes, which a clue may quote ----------------------------------------------------
@@ -316,6 +317,12 @@ def message_fields(p, kind, fields):
     return p.step.head is not None and shown <= {*re.findall(r"\w+", repr(p.step.head))}
 
 
+@rule("change", "@ sends % to @ without a link, so it is lost")
+def sends_astray(p, u, text, v):
+    is_kept = p.find(p.step.returned + p.new.in_flight + p.step.received, u, v, text)
+    return not p.new.is_linked(u, v) and not is_kept
+
+
 @rule("change", "@ sends % to @")
 def sends(p, u, text, v):
     return p.find(p.step.sent, u, v, text)
@@ -340,7 +347,9 @@ def dropped_with_link(p, u, v, text):
 @rule("change", "@→@: % is sent but (dropped|returned to its sender): the link is down")
 def sent_without_link(p, u, v, text, fate):
     hops = p.step.dropped if fate == "dropped" else p.step.returned
-    return p.find(hops & p.step.unsent, u, v, text) and not p.new.is_linked(u, v)
+    sent = p.find(hops & p.step.unsent, u, v, text)
+    is_new = any(hop.message not in p.old.unacknowledged(u, v) for hop in sent)
+    return is_new and not p.new.is_linked(u, v)
 
 
 @rule("change", "from here on, the violation is unavoidable")
@@ -651,13 +660,15 @@ def loop_path(p, path, s, home):
 
 @rule("ending", r"The route to subscriber @ breaks off at @\.")
 def breaks_off(p, s, b):
-    return any(not p.end.is_linked(b, z) for z in p.end.hops(b, s))
+    onward = {z for z in (s, *p.end.brokers) if p.end.is_linked(b, z)}
+    return p.end.hops(b, s) - onward
 
 
-@rule("ending", r"Its next hop is @, to which it has no link; @ is at @\.")
+@rule("ending", r"Its next hop is @, which is not a neighbouring broker; @ is at @\.")
 def dead_next_hop(p, z, s, home):
     b = p.facts.values["path"].split(" → ")[-2]
-    return z in p.end.hops(b, s) and not p.end.is_linked(b, z) and p.end.is_linked(s, home)
+    is_neighbour = z in p.end.brokers and p.end.is_linked(b, z)
+    return z in p.end.hops(b, s) and not is_neighbour and p.end.is_linked(s, home)
 
 
 @rule("ending", r"This is a dead end, which the property forbids too\.")
@@ -714,13 +725,9 @@ def ends_disagree(p):
     return sum(pointers) != 1 or any({*hop[:2]} == {u, v} for hop in p.end.in_flight)
 
 
-@rule("ending", r"A table or a message has an unknown name or a duplicate entry\.")
+@rule("ending", r"A table or a message is not well formed\.")
 def ill_formed(p):
-    tables = [p.end[b].routing for b in p.end.brokers]
-    has_duplicate = any(
-        len({(e.filter, e.subscriber) for e in table}) < len(table) for table in tables
-    )
-    return has_duplicate or "exist" in p.facts.trace.violation.conjunct
+    return p.facts.trace.property == "well-formed" and p.end.violates(p.facts.trace.prop)
 
 
 @rule("ending", r"For event @ the first broker addresses %; @ would match %\.")
@@ -730,16 +737,6 @@ def matches_differently(p, e, named, b, matching):
     own = {entry.subscriber for entry in p.end[b].routing if entry.filter in p.facts.matching(e)}
     is_named = any({*names(named)} <= each for each in lists)
     return is_named and {*names(named)} != {*names(matching)} <= own
-
-
-@rule("ending", r"The two brokers did not have the same filters\.")
-def filters_differ(p):
-    def table(state, b):
-        return {(entry.filter, entry.subscriber) for entry in state[b].routing}
-
-    arrivals = ((step, hop) for step in p.facts.steps() for hop in step.received)
-    step, hop = next(pair for pair in arrivals if event_in(pair[1].message) == p.e)
-    return table(step.old, hop.receiver) != table(p.end, p.facts.values["broker"])
 
 
 @rule("ending", r"@ has a timestamp that @ never sent\.")
@@ -812,6 +809,36 @@ def never_stabilizes(p):
 def switches(p, b, old, new):
     is_switch = (p.old.parent(b), p.end.parent(b)) == (old, new)
     return is_switch and p.end.can_reach(lambda state: state.parent(b) == old)
+
+
+def leader_of(state, b):
+    return next(member.leader for member in state.overlay.members if member.me == b)
+
+
+@rule("ending", r"@ follows @, but can reach @\.")
+def wrong_leader(p, b, leader, better):
+    return leader_of(p.end, b) == leader != better and b in p.end.paths_to(
+        better, p.end.is_in_range
+    )
+
+
+@rule("ending", r"The next hops of @ do not lead to its leader, @\.")
+def misses_leader(p, b, leader):
+    path = [b]
+    while (z := p.end.parent(path[-1])) and z not in path and p.end.is_in_range(path[-1], z):
+        path.append(z)
+    return leader_of(p.end, b) == leader and leader not in path
+
+
+@rule("ending", r"They go %\.")
+def path_of_next_hops(p, path):
+    return all(p.end.parent(b) == z for b, z in pairwise(re.findall(r"b\d+", path)))
+
+
+@rule("ending", r"This can recur forever\.")
+@rule("values", "and this state can recur forever as periods pass")
+def recurs(p):
+    return p.end.can_reach(lambda state: state.vector == p.end.vector)
 
 
 # ---- the violation's own text and values, which the property has made and `-v` prints ------------

@@ -7,6 +7,7 @@ from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import alg2_replay as alg2
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
 from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
 
 
 def keeps_local_route(i, z, m, rules):
@@ -43,7 +44,22 @@ def keeps_replay(i, z, m, rules):
     return Reaction(i.enqueued(m.event, m.subscriber), ())
 
 
+def routes_to_another_client(i, z, m, rules):
+    after, sends = alg4.on_mig(i, z, m, rules)
+    others = [s for s in i.subscribers if s != m.subscriber]
+    return Reaction(after.rerouted(m.subscriber, others[0]) if others else after, sends)
+
+
+def tells_old_broker_directly(i, z, m, rules):
+    after, sends = alg4.on_mig(i, z, m, rules)
+    if z == m.subscriber and m.previous != i.me:
+        sends = (Send(m.previous, m),)
+    return Reaction(after, sends)
+
+
 SLIPS = {
+    routes_to_another_client: alg4.on_mig,
+    tells_old_broker_directly: alg4.on_mig,
     keeps_local_route: alg4.on_mig,
     invents_timestamp: alg4.on_mig,
     keeps_cancellation_to_itself: alg4.on_uns,

@@ -42,7 +42,7 @@ Launcher = Callable[[str, str, list[str], int], harness.Run]
 
 def run_roamcheck(command: str, model: str, options: list[str], exit_code: int) -> harness.Run:
     """Run a command of this installation on a model file or a bundled scenario."""
-    target = str(ROOT / model) if model.endswith(".py") else model
+    target = str(ROOT / model) if model.endswith((".py", ".toml")) else model
     return run_timed([*harness.ROAMCHECK, command, target, *options], exit_code=exit_code)
 
 
@@ -60,7 +60,7 @@ def run_baseline(
     """
     with TemporaryDirectory() as name:
         folder = Path(name)
-        if model.endswith(".py"):
+        if model.endswith((".py", ".toml")):
             # A model may import an example, so the copies keep the repository's layout.
             for source in (ROOT / model, *ROOT.glob("examples/*.py")):
                 copy = folder / source.relative_to(ROOT)

@@ -145,6 +145,14 @@ CASES: dict[str, Case | Sampling] = {
         options="--no-reduction",
         exit_code=1,
     ),
+    "drop-c": Case(  # a filter changes, so each move records whether it ends a rest
+        "benchmarks/models/drop-c.toml",
+        "",
+        9_905_450,
+        options="--world ideal",
+        exit_code=1,
+        max_reduced_states=428_713,
+    ),
     "counters": Case(
         "benchmarks/models/babel.py", "", 181_363, options="--nodes 3 --concurrent-moves 2"
     ),

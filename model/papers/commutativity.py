@@ -37,9 +37,10 @@ def commute(layout: ScenarioLayout, slot: Slot, first: Step, second: Step) -> bo
 
 
 def only_appends(slot: Slot, step: Step) -> bool:
-    """Return whether the step appends to the slot without reading it."""
+    """Return whether the step appends to the slot, and reads it at most to record a rest."""
     footprint = step.footprint
-    return slot in footprint.appends and slot not in (*footprint.reads, footprint.takes)
+    reads = set(footprint.reads) - footprint.record_only
+    return slot in footprint.appends and slot not in (*reads, footprint.takes)
 
 
 def appends_only_obligations(layout: ScenarioLayout, slot: Slot, step: Step) -> bool:

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import check, load, start, variant
-from roamcheck.model.papers import build
+from roamcheck.model.papers import build, rests
 from roamcheck.spec.messages import LOST, Sub
 from roamcheck.spec.repaired import mftr_alg3_filters, mftr_alg4_links
 from roamcheck.spec.rules import Reaction
@@ -181,10 +181,26 @@ def test_a_move_that_can_never_happen_is_disabled_at_a_rest_too():
 
 @pytest.mark.parametrize("name", ["client-then-broker", "free-cut-and-merge", "crash-durable"])
 def test_recording_every_rest_adds_nothing_where_it_is_skipped(name, monkeypatch):
-    assert not build.may_learn_at_rest(load(name).new_layout())
+    assert not rests.learners_at_rest(load(name).new_layout())
     skipped = check(name, reduce=False).stats.states
-    monkeypatch.setattr(build, "may_learn_at_rest", lambda layout: True)
+    record_every_subscriber(monkeypatch)
     assert check(name, reduce=False).stats.states == skipped
+
+
+@pytest.mark.parametrize("first", [SUBSCRIBE, {**ATTACH, "subscriber": "s3"}])
+def test_recording_a_subscriber_with_constant_filters_adds_nothing(first, monkeypatch):
+    subscribers = {"s1": {"at": "b2"}, "s2": {"at": "b2", "filters": ["f2"]}}
+    if first is not SUBSCRIBE:
+        subscribers["s3"] = {"filters": ["f2"]}
+    model = scenario(first, CUT, PUBLISH, MERGE, subscribers=subscribers)
+    skipped = check(model, reduce=False).stats.states
+    record_every_subscriber(monkeypatch)
+    assert check(model, reduce=False).stats.states == skipped
+
+
+def record_every_subscriber(monkeypatch):
+    for module in (build, rests):
+        monkeypatch.setattr(module, "learners_at_rest", lambda layout: layout.subscriber.values())
 
 
 def clues(case):

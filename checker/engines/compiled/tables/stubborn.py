@@ -16,6 +16,19 @@ one state of each cycle, so that none is postponed forever.
 Reordering keeps each slot's sequence of values, and so preserves single-slot invariants. It could
 hide a brief violation of an invariant on several slots. So steps that touch different slots of such
 an invariant count as conflicting.
+
+A scenario's move also records whether it ends a *rest*, a quiescent state (`spec/rest.py`). That
+reads every channel, so the move would conflict with every step. These accesses (`record_only`) are
+ignored. The search then reaches each quiescent state with the same record or a larger one:
+
+* No rest is lost. By rule 1, work is pending until a path's first step of the set, so no step up to
+  that one records a rest. Moving that step to the front can only add rests.
+* An added rest excuses nothing. No handler reads the record, and each rule that updates it keeps a
+  larger record at least as large. With a larger record, no fewer events are owed or barred.
+* An added rest causes no false alarm, since the reordered path is an execution too.
+
+This is an argument and no proof, so `test_reduced_rests.py` compares the verdicts. A rule by which
+a rest lifts an obligation would break the argument.
 """
 
 from __future__ import annotations
@@ -219,7 +232,7 @@ def mask(steps: int, members: Iterable[int]) -> Masks:
 def slot_access(model: Model, step: Step) -> SlotAccess:
     """Return the state variables that a step may receive from, write or append to."""
     footprint = step.footprint
-    writes = set(footprint.reads)  # a step may write whatever it reads
+    writes = set(footprint.reads) - footprint.record_only  # a step may write whatever it reads
     if step.cost is not None:
         writes.add(step.cost[0])
     dynamic = model.hints.dynamic_footprints.get((step.action, step.arguments))

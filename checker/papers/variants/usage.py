@@ -13,19 +13,24 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from types import CodeType
 from typing import Any, NamedTuple, TypeVar, cast
+from weakref import WeakKeyDictionary
 
 from roamcheck.checker.verdicts.unreached import Unreached, far_limit
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.limits.gauge import Gauge, executed_lines
-from roamcheck.nodes.limits.reading import read_limits
+from roamcheck.nodes.limits.reading import Limit, read_limits
 from roamcheck.nodes.recording import Recorder, recorded, traced
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .linking import LinkedVariant
 from .unreached import VariantLines, called_methods, step_functions
+from .variant import Variant
 
 T = TypeVar("T")
+# Each variant's limits, after its `present_code()` when they were read. A sweep builds a model for
+# each scenario, and reading the source takes as long as a small search.
+_limits: WeakKeyDictionary[Variant, tuple[str, tuple[Limit, ...]]] = WeakKeyDictionary()
 
 
 class WholeMethod(HandlerFunction):
@@ -122,11 +127,14 @@ class VariantUsage:
             yield from (Unreached("function", f"the variant's {name} {missed}") for name in names)
 
 
-def gauge_limits(layout: ScenarioLayout) -> None:
+def gauge_limits(layout: ScenarioLayout, variant: Variant | None) -> None:
     """Start measuring how near nodes come to the variant's limits, such as a window size."""
-    variant = cast(LinkedVariant, layout.algorithms)
-    classes = filter(None, (layout.protocol.broker, layout.protocol.subscriber))
-    variant.gauge = Gauge(read_limits([*classes, *variant.replacements.values()]))
+    assert variant is not None
+    code = variant.present_code()  # the user may have assigned a constant since the last check
+    if variant not in _limits or _limits[variant][0] != code:
+        classes = filter(None, (layout.protocol.broker, layout.protocol.subscriber))
+        _limits[variant] = code, read_limits([*classes, *variant.replacements.values()])
+    cast(LinkedVariant, layout.algorithms).gauge = Gauge(_limits[variant][1])
 
 
 def names_of(functions: Iterable[OwnFunction]) -> list[str]:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.papers.enumeration.space import DEFAULT_KINDS, KINDS
+from roamcheck.checker.papers.system import BRIEF_AUDIT
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
@@ -181,6 +182,12 @@ def outcome_facts(verdict: SweepVerdict) -> Iterator[Fact]:
             yield Fact("explored", f"{text} (the limit is {limit:,})" if limit else text)
         else:
             yield Fact("explored", f"all {sum(row['states'] for row in explorations):,} states")
+    if audits := verdict.audited.values():
+        full = sum(steps > BRIEF_AUDIT for steps in audits)
+        none = sum(steps == 0 for steps in audits)
+        counts = {"in full": full, "briefly": len(audits) - full - none, "not at all": none}
+        parts = (f"{plural(count, 'check')} {how}" for how, count in counts.items() if count)
+        yield Fact("audited", ", ".join(parts))
     bounded = sum(bool(row.get("bounded")) for row in explorations)
     if bounded and verdict.kind != SCOPES:  # a sweep of scopes lists its bounds separately
         yield Fact("bounded", f"{plural(bounded, 'configuration')} only within the model's bounds")

@@ -19,7 +19,7 @@ import pyarrow as pa
 
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
-from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SweepPlan
+from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS, SweepPlan
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
 from roamcheck.checker.sweeps.schema import JobRow, Row, has_violation, stored_warnings
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
@@ -123,6 +123,8 @@ class SweepVerdict:
     asked: Row = field(default_factory=dict)
     failures: Sequence[Failure] = ()
     unreached: Mapping[str, Sequence[Unreached]] = field(default_factory=dict)  # by variant
+    # By number, for a sweep of scenarios that passes: the steps that each audit has confirmed.
+    audited: Mapping[int, int] = field(default_factory=dict)
 
     @cached_property
     def doubts(self) -> list[CodedWarning]:
@@ -268,6 +270,11 @@ def judge_sweep(
             drop_refuted([each for n, each in configurations.items() if n // count == index])
         missing = max(missing, count * entries - len(configurations))
     failures = [each for _, own in parts for each in own if each.number in configurations]
+    audited: dict[int, int] = {}
+    if kind == SCENARIOS and all(each.code is ExitCode.HOLDS for each in configurations.values()):
+        with reporting_damage(store.location):
+            for part in store.summarize(audited_steps, ("number", "seed", "outcome", "result")):
+                audited |= part
     return SweepVerdict(
         gate,
         configurations,
@@ -276,7 +283,21 @@ def judge_sweep(
         asked=manifest["asked"],
         failures=failures,
         unreached=unreached_code(store, {row.get("protocol") or "" for row in rows}),
+        audited=audited,
     )
+
+
+def audited_steps(tables: Iterable[pa.Table]) -> dict[int, int]:
+    """Return the steps that the audit has confirmed in each exploration that holds, by number.
+
+    The count comes from the stored result, since earlier releases chose other checks to audit.
+    """
+    return {
+        row["number"]: (json.loads(row["result"] or "{}").get("audit") or {}).get("steps", 0)
+        for table in tables
+        for row in table.filter(table["seed"].is_null()).to_pylist()
+        if row["outcome"] == "holds"
+    }
 
 
 def judge_conclusion(store: Store, gate: Gate) -> SweepVerdict:

@@ -12,9 +12,11 @@ from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.system import Uses
 from roamcheck.checker.engines.compiled.storage.manifest import MANIFEST, read_checkpoint
 from roamcheck.checker.papers.variants.starter import starter
+from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.checker.sweeps.report.verdict import judge_sweep
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.nodes.limits.reading import read_limits
 from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as run
 
@@ -137,3 +139,34 @@ def test_one_scope_that_runs_the_code_is_enough(brokers, code):
     words += ("--kinds=link-down,merge",)
     assert run("check", *words, "--strict", "--accept=unused-move").returncode == code
     assert swept(*words).exit_code == code
+
+
+def test_limits_are_read_once_until_a_constant_changes(monkeypatch):
+    Path("window.py").write_text(
+        "from dataclasses import dataclass\n"
+        "from roamcheck import variant\n"
+        "from roamcheck.spec.state import Broker\n"
+        "WINDOW = 64\n"
+        "@dataclass(frozen=True)\n"
+        "class Windowed(Broker):\n"
+        "    def linked(self, *arguments):\n"
+        "        assert len(self.neighbours) < WINDOW\n"
+        "        return super().linked(*arguments)\n"
+        'protocol = variant("mft-pubsub", broker=Windowed)\n'
+    )
+    protocol = load_variant("window.py")
+    reads = []
+    monkeypatch.setattr(
+        "roamcheck.checker.papers.variants.usage.read_limits",
+        lambda roots: reads.append(roots) or read_limits(roots),
+    )
+
+    def far_limits(scenario):
+        result = roamcheck.check(roamcheck.load(scenario, protocol=protocol, world="ideal"))
+        return " ".join(each.text for each in result.unreached if each.kind == "limit")
+
+    assert "64" in far_limits(NONE)
+    assert "64" in far_limits("client-migration")
+    assert len(reads) == 1
+    protocol.extension.classes[0].linked.__globals__["WINDOW"] = 48
+    assert "48" in far_limits(NONE)

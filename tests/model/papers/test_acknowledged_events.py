@@ -1,15 +1,14 @@
 """An event is owed once its publisher has the broker's acknowledgement."""
 
-from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from roamcheck import check, hunt, start, variant
-from roamcheck.spec.messages import Ack, Pub
 from roamcheck.spec.properties import delivered
-from roamcheck.spec.repaired import frames, mftr_alg1_turns, mftr_alg3_filters
+from roamcheck.spec.repaired import frames, mftr_alg3_filters
 from roamcheck.spec.rules import Reaction
+from support.cheats import acknowledges_late, discards, discards_the_second, receiving, skips_gaps
 
 FRAMED = {"reading": {"acknowledged-links": "on"}}
 FIRST = {"do": "publish", "event": "e1"}
@@ -33,42 +32,6 @@ def scenario(*moves, source="p1", filters=("f1",), **tables):
         "moves": listed,
         **tables,
     }
-
-
-def marked(e, y, targets):
-    """Mark what brokers forward, so that only a client's own PUB is unmarked."""
-    message = mftr_alg1_turns.pub(e, y, targets)
-    return replace(message, sent_for=(y,)) if isinstance(message, Pub) else message
-
-
-def is_upload(frame):
-    return isinstance(frame.message, Pub) and not frame.message.sent_for
-
-
-def discards(line, frame):
-    receipt = frames.receive(line, frame)
-    return receipt._replace(message=None) if is_upload(frame) else receipt
-
-
-def discards_the_second(line, frame):
-    return (discards if frame.number == 2 else frames.receive)(line, frame)
-
-
-def skips_gaps(line, frame):
-    """Accept an upload that has overtaken a lost one, and so acknowledge both."""
-    if is_upload(frame) and frame.number > line.expected:
-        line = replace(line, expected=frame.number)
-    return frames.receive(line, frame)
-
-
-def acknowledges_late(line, frame):
-    """Handle each upload at once, but acknowledge it only when the next one arrives."""
-    receipt = frames.receive(line, frame)
-    return receipt._replace(ack=Ack(line.expected)) if is_upload(frame) else receipt
-
-
-def receiving(receive):
-    return variant("mft-pubsub-r", replace={frames.receive: receive, mftr_alg1_turns.pub: marked})
 
 
 @pytest.mark.parametrize("source", ["p1", "s2"])

@@ -1,14 +1,14 @@
 """What a rest obliges the brokers to know: no protocol may excuse a loss by forgetting."""
 
-from dataclasses import replace
-
 import pytest
 
-from roamcheck import check, load, start, variant
+from roamcheck import check, load, start
 from roamcheck.model.papers import build, rests
-from roamcheck.spec.messages import LOST, Sub
-from roamcheck.spec.repaired import mftr_alg3_filters, mftr_alg4_links
-from roamcheck.spec.rules import Reaction
+from support.cheats import (
+    CLINGING,
+    FORGETFUL,
+    SILENT,
+)
 
 REPAIR = "mft-pubsub-r"
 AT_B1 = {"s1": {"at": "b1", "filters": ["f2"]}}
@@ -41,30 +41,6 @@ def scenario(*moves, filters=("f1",), when="any", **tables):
     }
 
 
-def keeps_news_to_itself(i, s, m, rules):
-    i, sends = mftr_alg3_filters.on_change_of_subscriber(i, s, m, rules)
-    return Reaction(i, () if isinstance(m, Sub) else sends)
-
-
-def keeps_dropped_filters(i, s, m, rules):
-    return (
-        mftr_alg3_filters.on_change_of_subscriber(i, s, m, rules) if type(m) is Sub else Reaction(i)
-    )
-
-
-def forgets_the_absent(i, z, m, rules):
-    i, sends = mftr_alg4_links.on_bmig(i, z, m, rules)
-    lost = [s for s, y in i.directions if y == LOST]
-    return Reaction(replace(i, routing=tuple(e for e in i.routing if e[2] not in lost)), sends)
-
-
-def changed(original, new):
-    return variant(REPAIR, replace={original: new})
-
-
-SILENT = changed(mftr_alg3_filters.on_change_of_subscriber, keeps_news_to_itself)
-CLINGING = changed(mftr_alg3_filters.on_change_of_subscriber, keeps_dropped_filters)
-FORGETFUL = changed(mftr_alg4_links.on_bmig, forgets_the_absent)
 BOTH = ("f1", "f2")
 CHEATS = {
     "waiting moves": (SILENT, "delivered", scenario(SUBSCRIBE, PUBLISH, when="quiescent")),

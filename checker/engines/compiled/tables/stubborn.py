@@ -27,8 +27,9 @@ ignored. The search then reaches each quiescent state with the same record or a 
   larger record at least as large. With a larger record, no fewer events are owed or barred.
 * An added rest causes no false alarm, since the reordered path is an execution too.
 
-This is an argument and no proof, so `test_reduced_rests.py` compares the verdicts. A rule by which
-a rest lifts an obligation would break the argument.
+This argument is not proved, so `test_reduced_rests.py` compares the verdicts. A rule by which a
+rest lifts an obligation would break it. A user's property could be such a rule, so a protocol that
+has one declares no `record_only` slots.
 """
 
 from __future__ import annotations

@@ -8,12 +8,16 @@ The broker could instead refuse events until all filters are back. But a restart
 start, so one absent broker would then stop every publisher.
 
 A *probe* is a message that visits every reachable broker, even one without this module. Each
-replies with an *echo*. Filters come back in two ways:
+replies with an *echo*. Filters come back in three ways:
 
 * Other brokers send them, as `BsubClaim`. The restarted broker then sends a probe, the *survey*.
   Links are FIFO, so once the echoes have arrived, so have the filters.
 * The subscriber sends them, as `Sub`. That looks like a new subscription, so its broker *announces*
   that the filter is old. The announcement is a probe whose token begins with `RESTORED`.
+* The subscriber's broker knows the subscriber, but lacks a filter that only a crashed broker had.
+  Only the client can tell that from a new filter, so the client announces it. Its probe's token
+  has `HELD`, the filter's digest and its age. The age is needed because a broker that did not
+  crash may keep events from before the filter.
 
 A new subscription also travels as `BsubClaim` if it lists several filters. It must not get earlier
 events, so a probe precedes it whose token is `LISTED` and the version of those filters.
@@ -22,10 +26,13 @@ events, so a probe precedes it whose token is `LISTED` and the version of those 
 from __future__ import annotations
 
 import asyncio
+import re
 import secrets
-from collections import deque
+import time
+from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from hashlib import sha256
 from typing import Any
 
 from roamcheck.spec import filters
@@ -46,10 +53,16 @@ from .probes import Probes
 
 RESTORED = "restored-"
 LISTED = "listed-"
+HELD = "held-"
 SURVEY_SECONDS = 0.1
 # How long events are still kept after all brokers have answered, so that clients can return. The
 # time is fixed because the brokers may have forgotten whom to wait for.
 RETURN_SECONDS = 60.0
+
+
+def held_prefix(text: FilterId) -> str:
+    """Return the start of a filter's `HELD` token, which its age in nanoseconds completes."""
+    return f"{HELD}{sha256(text.encode()).hexdigest()[:16]}-"
 
 
 @dataclass(slots=True)
@@ -57,6 +70,7 @@ class KeptEvent:
     event: EventId
     attributes: filters.Attributes
     targets: tuple[SubscriberId, ...]  # the subscribers to which the event has been routed
+    time_ns: int  # when this broker accepted the event
 
 
 class Recovery:
@@ -77,6 +91,7 @@ class Recovery:
         self.dropped = 0
         # For each subscriber, the number of events that were published before it was known.
         self.missed: dict[SubscriberId, int] = {}
+        self.reported = Counter[SubscriberId]()  # the dropped events that each has been told of
         self.replayed: dict[SubscriberId, set[FilterId]] = {}
         self.listed: dict[SubscriberId, str] = {}  # the token of each one's last `LISTED` probe
 
@@ -105,7 +120,8 @@ class Recovery:
         """Route an event to the known subscribers, and keep it. On overflow, drop the oldest."""
         targets = tuple(matched(self.router.state, event, content.RULES))
         self.router.receive(publisher, PubFor(event, targets))
-        self.kept.append(KeptEvent(event, content.validated_attributes(event), targets))
+        attributes = content.validated_attributes(event)
+        self.kept.append(KeptEvent(event, attributes, targets, time.time_ns()))
         self.size += len(event)
         while len(self.kept) > backlog.MAX_QUEUED_EVENTS or self.size > backlog.MAX_QUEUED_BYTES:
             self.size -= len(self.kept.popleft().event)
@@ -156,24 +172,37 @@ class Recovery:
             self.listed[probe.subscriber] = probe.token
         if probe.token.startswith(RESTORED):
             self.replay(probe.subscriber)
+        if self.kept and (held := re.fullmatch(rf"({HELD}\w+-)(\d+)", probe.token)):
+            current = self.router.state.filters(probe.subscriber)
+            named = {text for text in current if held_prefix(text) == held[1]}
+            # An age needs no agreement between clocks. The probe's travel makes `since` late,
+            # so no event from before the filter is sent.
+            since = time.time_ns() - int(held[2])
+            lost = self.dropped if since <= self.kept[0].time_ns else 0
+            self.resend(probe.subscriber, named, lost, since)
 
     def replay(self, subscriber: SubscriberId) -> None:
-        """Send the subscriber the kept events that it has missed.
-
-        If events that it may have missed were dropped from `kept`, a loss report is sent first.
-        """
+        """Send the subscriber the kept events that it has missed, once for each of its filters."""
         current = set(self.router.state.filters(subscriber))
         if self.is_over or not current:
             return
-        # `lost` is an upper bound, since dropped events can no longer be matched against filters.
-        lost = min(self.dropped, self.missed.get(subscriber, 0))
-        if lost and subscriber not in self.replayed:
-            self.router.receive(self.name, PubFor(content.loss_report(lost), (subscriber,)))
+        missed = 0 if subscriber in self.replayed else self.missed.get(subscriber, 0)
         replayed = self.replayed.setdefault(subscriber, set())
-        relearned = [content.decode_filter(text) for text in current - replayed]
+        self.resend(subscriber, current - replayed, min(self.dropped, missed), since=0)
         replayed.update(current)
+
+    def resend(self, subscriber: SubscriberId, texts: set[FilterId], lost: int, since: int) -> None:
+        """Send the matching events kept from time `since` on, unless the subscriber has had them.
+
+        A loss report comes first if the subscriber may have missed the first `lost` dropped events.
+        `lost` is an upper bound, since dropped events can no longer be matched against filters.
+        """
+        if (unreported := lost - self.reported[subscriber]) > 0:
+            self.reported[subscriber] = lost
+            self.router.receive(self.name, PubFor(content.loss_report(unreported), (subscriber,)))
+        relearned = [content.decode_filter(text) for text in texts]
         for kept in self.kept if relearned else ():
             is_match = any(filters.matches(one, kept.attributes) for one in relearned)
-            if is_match and subscriber not in kept.targets:
+            if is_match and kept.time_ns >= since and subscriber not in kept.targets:
                 kept.targets += (subscriber,)
                 self.router.receive(self.name, PubFor(kept.event, (subscriber,)))

@@ -8,7 +8,7 @@ from itertools import product
 
 import pytest
 
-from roamcheck.server.broker import EventsLost, backlog, link, recovery
+from roamcheck.server.broker import EventsLost, backlog, link, recovery, session
 from roamcheck.spec.messages import BsubClaim
 from support.brokers import NAMES, in_event_loop, publish, take, until
 from support.tables import sample
@@ -158,3 +158,84 @@ async def test_events_are_freed_only_after_every_broker_has_answered(brokers, mo
     await publish(client, [1])
     assert await take(client, 2) == [0, 1]
     assert not state.kept
+
+
+async def isolate_b3(brokers):
+    """Cut b3 off, so that only b3 learns what its clients do next."""
+    await stop(brokers, "b2")
+    await until(lambda: "b2" not in brokers.services["b3"].links)
+
+
+async def restart_b3(brokers, *subscribers):
+    """Restart b3 and heal the tree while the subscribers are away. Return a publisher at b3."""
+    for subscriber in subscribers:
+        subscriber.disconnect()
+    await stop(brokers, "b3")
+    brokers.start("b2", "b3")
+    await until(lambda: all(s.recovery.has_reached_all for s in brokers.services.values()))
+    return await brokers.client("b3")
+
+
+@pytest.mark.parametrize("home", NAMES)
+@pytest.mark.parametrize("name", [None, "w"])
+@in_event_loop
+async def test_filters_that_only_the_restarted_broker_knew_get_their_events(brokers, home, name):
+    brokers.start()
+    adds = await brokers.client("b3", {"a": 1}, name=name)
+    swaps = await brokers.client("b3", {"a": 1}, {"old": 1})
+    await isolate_b3(brokers)
+    await adds.subscribe({"b": 1})
+    await adds.subscribe({"c": 1})
+    await swaps.unsubscribe({"old": 1})
+    await swaps.subscribe({"c": 1})
+    publisher = await restart_b3(brokers, adds, swaps)
+    for keys in ("a", "b", "c", "abc", "d"):
+        await publisher.publish(dict.fromkeys(keys, 1), keys)
+    await publisher.flush()
+    for subscriber in (adds, swaps):
+        await subscriber.migrate(home)
+    assert sorted(await received(adds, publisher)) == ["a", "abc", "b", "c"]
+    assert sorted(await received(swaps, publisher)) == ["a", "abc", "c"]
+
+
+@pytest.mark.parametrize("home", NAMES)
+@in_event_loop
+async def test_a_restored_filter_gets_no_event_twice_or_from_when_it_was_not_held(
+    brokers, monkeypatch, home
+):
+    monkeypatch.setattr(session, "REMEMBERED_IDS", 0)  # the client must not hide a duplicate
+    brokers.start()
+    early = await brokers.client("b1")  # b1 does not crash, and keeps these events
+    await early.publish({"a": 1, "b": 1}, "before both filters")
+    await early.flush()
+    subscriber = await brokers.client("b3", {"a": 1})
+    await isolate_b3(brokers)
+    for key in ("b", "c", "dropped", "renewed"):
+        await subscriber.subscribe({key: 1})
+    publisher = await restart_b3(brokers, subscriber)
+    await subscriber.unsubscribe({"dropped": 1})
+    await subscriber.unsubscribe({"renewed": 1})
+    for keys in ("a b", "b c", "dropped", "renewed", "new"):
+        await publisher.publish(dict.fromkeys(keys.split(), 1), keys)
+    await publisher.flush()
+    await subscriber.subscribe({"renewed": 1})
+    await subscriber.subscribe({"new": 1})
+    await subscriber.migrate(home)
+    assert sorted(await received(subscriber, publisher)) == ["a b", "b c"]
+
+
+@in_event_loop
+async def test_overflow_is_reported_once_for_several_restored_filters(brokers, monkeypatch):
+    brokers.start()
+    subscriber = await brokers.client("b3", {"a": 1})
+    await isolate_b3(brokers)
+    await subscriber.subscribe({})
+    await subscriber.subscribe({"b": 1})
+    publisher = await restart_b3(brokers, subscriber)
+    monkeypatch.setattr(backlog, "MAX_QUEUED_EVENTS", 5)
+    await publish(publisher, range(12))
+    monkeypatch.setattr(backlog, "MAX_QUEUED_EVENTS", 50)
+    await subscriber.resume()
+    with pytest.raises(EventsLost, match="7 events"):
+        await subscriber.receive()
+    assert await received(subscriber, publisher) == [7, 8, 9, 10, 11]

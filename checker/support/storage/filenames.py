@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+import unicodedata
+from collections.abc import Callable, Iterable
 from hashlib import sha256
 from typing import Any
 
 from roamcheck.nodes.support.records import record
 
-MAX_STEM_BYTES = 200
+MAX_STEM_BYTES = 200  # a file name has 255; the rest is for a hash, a number and a suffix
 LOG_SUFFIX = ".ndjson"
 UNSAFE = r'/\\:*?"<>|\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff'  # on POSIX or Windows
 
@@ -17,6 +18,23 @@ UNSAFE = r'/\\:*?"<>|\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff'  # on POSIX or
 def safe_stem(name: str) -> str:
     """Return `name` as one readable path component. Different names may give the same one."""
     return _shorten(re.sub(rf"[\s{UNSAFE}]", "-", name).lstrip(".") or "-")
+
+
+def file_key(name: str) -> str:
+    """Return a text that is equal for names that may give one file, as `A` and `a` do on macOS."""
+    return unicodedata.normalize("NFD", safe_stem(name)).casefold()
+
+
+def distinct_name(name: str, others: Iterable[str]) -> str:
+    """Return `name`, with a hash added if it may give the same file as another name in `others`."""
+    rivals = (other for other in others if other != name)
+    return with_hash(name, name) if file_key(name) in map(file_key, rivals) else name
+
+
+def with_hash(stem: str, identity: str) -> str:
+    """Return as much of `stem` as fits in a file name, and then a hash of `identity`."""
+    start = stem.encode(errors="replace")[:MAX_STEM_BYTES].decode(errors="ignore")
+    return f"{start}-{sha256(identity.encode(errors='surrogatepass')).hexdigest()[:8]}"
 
 
 def log_file_name(node: str) -> str:
@@ -32,7 +50,7 @@ def _shorten(stem: str) -> str:
     """Return the stem, or, if it is too long for a file name, its start and a hash of it all."""
     if len(stem.encode()) <= MAX_STEM_BYTES:
         return stem
-    return f"{stem[:40]}-{sha256(stem.encode()).hexdigest()[:8]}"
+    return with_hash(stem[:40], stem)
 
 
 @record(frozen=True, kw_only=True)

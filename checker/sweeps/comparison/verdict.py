@@ -19,7 +19,7 @@ from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.hunts.totals import HuntTotals
 from roamcheck.checker.papers.hunts.costs import estimate
 from roamcheck.checker.papers.variants.variant import is_variant_file
-from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.filenames import file_key, safe_stem
 from roamcheck.checker.support.storage.files import write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.jobs import signature
@@ -122,7 +122,7 @@ def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[Violation
     entry = min(shown, key=lambda each: (each["property"] != "delivered", each["length"]))
     trace = entry["trace"] or ""
     origin, name = key_of(checked.source)
-    has_namesake = sum(key_of(each)[1] == name for each in stages.listed) > 1
+    has_namesake = sum(file_key(key_of(each)[1]) == file_key(name) for each in stages.listed) > 1
     stem = f"{name}-{signature(origin)[:6]}" if has_namesake else name
     path = stages.out / kind / f"{safe_stem(stem)}.jsonl"
     write_text(path, trace)

@@ -22,7 +22,7 @@ from roamcheck.checker.papers.scopes.check import check_scopes, validate
 from roamcheck.checker.papers.scopes.scopes import Scope, ScopesSystem, load_scopes
 from roamcheck.checker.scopes.verdict import ListsScopes
 from roamcheck.checker.support.options import EngineOptions
-from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.filenames import distinct_name, safe_stem
 from roamcheck.checker.sweeps.jobs import Job, JobList, ReportsDeaths, signature
 from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
 from roamcheck.checker.sweeps.schema import JobRow, Row
@@ -206,6 +206,8 @@ def record_of(row: JobRow) -> Row:
 
 
 def file_stem(row: JobRow, name: str) -> str:
+    entries = [*row["traces"], *record_of(row).get("findings", ())]
+    name = distinct_name(name, (entry["property"] for entry in entries))
     return safe_stem(
         f"{row['number']}.{row.get('network') or row['protocol']}.{row['scenario']}.{name}"
     )

@@ -6,7 +6,7 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcheck.checker.support.storage.filenames import safe_stem
+from roamcheck.checker.support.storage.filenames import file_key, safe_stem
 from roamcheck.checker.support.storage.files import FileError, read_text, write_text
 from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
 
@@ -62,7 +62,7 @@ class TraceFolder:
 
     def is_free(self, path: Path, text: str) -> bool:
         """Return whether `path` is unused, or has an old trace of `text`'s model and property."""
-        if path in self.written:
+        if file_key(path.name) in (file_key(each.name) for each in self.written):
             return False
         if not path.is_file():
             return True

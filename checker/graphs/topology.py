@@ -29,6 +29,7 @@ class Topology:
     required: frozenset[str] = frozenset()  # the nodes that every part has
     is_fixed: bool = False  # the model ignores its `graph` argument, so no smaller part exists
     guess: CodedWarning | None = None  # a warning that its file may mean another graph
+    file: str | None = None  # its printable path, for errors
 
     @cached_property
     def components(self) -> dict[str, int]:

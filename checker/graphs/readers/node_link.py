@@ -13,6 +13,7 @@ import networkx as nx
 
 from roamcheck.nodes.support.quoting import show
 
+from .size_limit import limit_nodes
 from .times import keys_in, with_times
 
 NAME_KEYS = ("id", "node_id", "key", "name")
@@ -39,6 +40,7 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
         raise ValueError(f"has {show(nodes)} for its nodes; write a list, or leave them out")
     ids = [id_of(node, default=position) for position, node in enumerate(nodes)]
     names = [*map(name_of, ids)]
+    limit_nodes(names)
     ends: list[Any] = []
     for number, link in enumerate(links, 1):
         if not isinstance(link, dict) or not link.keys() >= {"source", "target"}:
@@ -54,6 +56,7 @@ def graph_of(document: Any) -> tuple[nx.Graph[str], str | None]:
 
     listed = {*names}
     linked = [*map(name_of, ends)]
+    limit_nodes(linked)
     unlisted = [name for name in linked if name not in listed]
     are_positions = unlisted and all(type(end) is int and 0 <= end < len(ids) for end in ends)
     # Refuse different ids with one name, such as 1 and "1". A repeated id is harmless, unless links

@@ -9,14 +9,16 @@ import re
 import unicodedata
 import warnings
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 from typing import Any
+from xml.etree.ElementTree import iterparse
 
 import networkx as nx
 
-from roamcheck.checker.graphs.adjacency import MAX_GIVEN_NODES, named
+from roamcheck.checker.graphs.adjacency import named
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable, show
@@ -24,9 +26,12 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .edge_lists import parse_edge_list
 from .node_link import parse_node_link
+from .size_limit import TooManyNodesError, limit_nodes
 from .times import keys_in, with_times
 
-GML_START = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
+GML_START = re.compile(r"^[^\S\n]*graph\s*\[", re.MULTILINE)
+GML_NODE = re.compile(r'"[^"]*"|#.*|\b(node)\s*\[')  # the group skips strings and comments
+GRAPHML_TAG = re.compile(r"(\{http://graphml.graphdrawing.org/xmlns\})?(node|edge)")
 # After comments, a bracket alone does not indicate JSON: an edge list may have names like [::1].
 JSON_START = re.compile(r"""\s*[\[{]|(?:\s|(?:[#%]|//).*|/\*(?s:.*?)\*/)++[\[{]\s*["\[{]""")
 # Invisible characters that a name may contain: emoji and Persian need joiners, and Scotland's flag
@@ -54,16 +59,18 @@ FOREIGN_LINES = {
 def read_topology(source: object) -> Topology:
     """Read a graph from a path, a networkx graph or a dict of neighbours. Raises UsageError."""
     where = "graph"
+    file = None
     guess = None
     try:
         if isinstance(source, str | os.PathLike):
-            where = printable(os.fspath(source))
+            where = file = printable(os.fspath(source))
             graph, guess = parse_or_explain(decode(read_bytes(Path(source))))
         else:
             graph = as_networkx(source)
+        topology = topology_of(graph)
         guess = with_times(guess, keys_in([data for *_, data in graph.edges(data=True)]))
         warning = CodedWarning(Code.AMBIGUOUS_GRAPH, f"{where}: {guess}") if guess else None
-        return replace(topology_of(graph), guess=warning)
+        return replace(topology, guess=warning, file=file)
     except OSError as error:
         raise UsageError(f"{where}: cannot be read: {error.strerror}") from None
     except (ValueError, csv.Error) as error:
@@ -75,6 +82,7 @@ def as_networkx(source: object) -> nx.Graph[Any]:
         return source
     lists = (list, tuple, set, frozenset, Mapping)
     if isinstance(source, Mapping) and all(isinstance(near, lists) for near in source.values()):
+        limit_nodes(source)
         graph = nx.from_dict_of_lists(dict(source))
         for u, near in source.items():
             if isinstance(near, Mapping):
@@ -109,6 +117,8 @@ def parse_or_explain(text: str) -> tuple[nx.Graph[Any], str | None]:
     """Call `parse`. If it fails on a text with one of `FOREIGN_LINES`, blame that line."""
     try:
         return parse(text)
+    except TooManyNodesError:
+        raise
     except (ValueError, csv.Error):
         for number, line in enumerate(text.splitlines(), 1):
             for start, problem in FOREIGN_LINES.items():
@@ -137,12 +147,28 @@ def parse(text: str) -> tuple[nx.Graph[Any], str | None]:
     if is_xml and len(re.findall(r"<graph[\s>]", text)) > 1:
         raise ValueError("has several graphs, or nested ones; save only one")
     try:
+        limit_nodes(graphml_nodes(text) if is_xml else gml_nodes(text))
         with warnings.catch_warnings(action="ignore"):  # of ports and attributes, which are unused
             graph = nx.parse_graphml(text.lstrip()) if is_xml else parse_gml(text)
         return labelled(graph), None
+    except TooManyNodesError:
+        raise
     except Exception as error:  # networkx passes on whatever a damaged file causes
         reason = printable(str(error).partition("\n")[0])
         raise ValueError(f"is not valid {'GraphML' if is_xml else 'GML'}: {reason}") from None
+
+
+def graphml_nodes(text: str) -> Iterator[str]:
+    """Yield the ids of nodes and the ends of links, reading only as far as they are asked for."""
+    for _, element in iterparse(StringIO(text.lstrip())):
+        if tag := GRAPHML_TAG.fullmatch(element.tag):
+            yield from map(element.get, ["id"] if tag[2] == "node" else ["source", "target"])
+        element.clear()
+
+
+def gml_nodes(text: str) -> Iterator[int]:
+    """Yield the position of each node in the text. GML must declare every node exactly once."""
+    return (match.start() for match in GML_NODE.finditer(text) if match[1])
 
 
 def parse_gml(text: str) -> Any:
@@ -167,8 +193,7 @@ def labelled(graph: nx.Graph[Any]) -> nx.Graph[Any]:
 
 
 def topology_of(graph: nx.Graph[Any]) -> Topology:
-    if len(graph) > MAX_GIVEN_NODES:
-        raise ValueError(f"has {len(graph):,} nodes, but a hunt takes at most {MAX_GIVEN_NODES:,}")
+    limit_nodes(graph)
     names = {node: str(node) for node in graph}
     for name, count in Counter(names.values()).items():
         if count > 1:

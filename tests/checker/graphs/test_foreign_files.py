@@ -1,7 +1,11 @@
 """Files in formats that are not read get a warning, or a refusal that names the cause."""
 
+from unittest.mock import patch
+
+import networkx as nx
 import pytest
 
+from roamcheck.checker.graphs.readers import edge_lists, size_limit
 from roamcheck.checker.graphs.readers.reading import FORMATS, read_topology
 from roamcheck.nodes.errors import UsageError
 
@@ -66,3 +70,57 @@ def test_an_end_without_a_name_is_refused_with_its_link_and_the_keys(end, tmp_pa
     links = f'{{"source": "a", "target": "b"}}, {{"source": "a", "target": {end}}}'
     with pytest.raises(UsageError, match=r"link 2 .*id, node_id, key, name"):
         read(f'{{"links": [{links}]}}', tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("heading", "divider"),
+    [
+        ("", "# edges (from to)"),
+        ("", "% --- 2 links: a b ---"),
+        ("", "// source -> target"),
+        ("# nodes (id label)", "# who hears whom"),
+        ("# Vertices", ""),
+    ],
+)
+def test_a_heading_in_more_words_divides_nodes_from_links(heading, divider, tmp_path):
+    text = f"{heading}\n1 mill\n#\n2 ford\n3 barn\n{divider}\n1 2\n2 3\n"
+    assert "may list nodes" in read(text, tmp_path).guess
+
+
+def test_a_remark_between_links_is_no_divider(tmp_path):
+    assert read("s1 h1\ns2 h2\n# backbone\ns1 s2\n", tmp_path).guess is None
+
+
+def test_many_dividers_take_linear_work(tmp_path):
+    text = "".join(f"n{k} n{k + 1}\n#\n" for k in range(300))
+    with patch.object(edge_lists, "ends", wraps=edge_lists.ends) as ends:
+        assert len(read(text, tmp_path).graph) == 301
+    assert ends.call_count < 10 * 300
+
+
+# The start, one line and the end of a file. Each line adds one node to the hub, node 0.
+STARS = {
+    "edge list": ("", "0 {k}\n", ""),
+    "table": ("Site\nkm;target;source\n", "{k}.5;{k};0\n", ""),
+    "JSON": ('{"links": [', '{{"source": 0, "target": {k}}},', '{"source": 0, "target": 1}]}'),
+    "GML": ("graph [ node [ id 0 ] # node [\n", 'node [ id {k} note "node [" ]\n', "]"),
+    "GraphML": (
+        '<graphml xmlns="http://graphml.graphdrawing.org/xmlns"><graph><!-- <node id="x"/> -->',
+        '<node id="{k}"/><edge source="0" target="{k}"/>',
+        "</graph></graphml>",
+    ),
+}
+
+
+@pytest.mark.parametrize("form", STARS)
+def test_a_large_graph_is_refused_before_it_is_built(form, tmp_path, monkeypatch):
+    monkeypatch.setattr(size_limit, "MAX_GIVEN_NODES", 50)
+    start, line, end = STARS[form]
+
+    def star(size):
+        return start + "".join(line.format(k=k) for k in range(1, size)) + end
+
+    assert len(read(star(50), tmp_path).graph) == 50
+    monkeypatch.setattr(nx.Graph, "__init__", lambda *_, **__: pytest.fail("a graph was built"))
+    with pytest.raises(UsageError, match="site: has at least 51 nodes"):
+        read(star(52), tmp_path)  # one more, since the first line may be a header

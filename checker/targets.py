@@ -26,6 +26,8 @@ LOAD_OPTIONS = (
     *("protocol", "readings", "reading", "assumptions", "repeats", "periods", "mutant"),
 )
 
+USE_BUNDLED = 'in a model, choose the protocol with pubsub.bundled("NAME")'
+
 
 def split_options(
     params: object, world: str | None, losses: object, scenario: Mapping[str, Any]
@@ -46,10 +48,9 @@ def network_overrides(
     overrides, options = split_options(params, world, losses, scenario)
     # Every remaining option is for scenarios. An assumption is reported by its own name.
     if rejected := [*(options.pop("assumptions", None) or ()), *options]:
-        raise UsageError(
-            f"--{rejected[0]} applies only to TOML scenarios; configure a network with"
-            " Network(...) or --set"
-        )
+        usual = "configure a network with Network(...) or --set"
+        advice = USE_BUNDLED if rejected[0] == "protocol" else usual
+        raise UsageError(f"--{rejected[0]} applies only to TOML scenarios; {advice}")
     # ALL (unlimited losses) is infinity, the only non-integer allowed.
     if isinstance(losses, Mapping):
         overrides["losses"] = dict(losses)  # even an empty mapping overrides

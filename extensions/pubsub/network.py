@@ -227,8 +227,9 @@ def spanning_tree(graph: Mapping[str, Iterable[str]]) -> dict[str, str | None]:
             if b not in parents:
                 parents[b] = a
                 queue.append(b)
-    if len(parents) < len(near):
-        raise UsageError("the brokers must be connected")
+    if apart := near.keys() - parents.keys():
+        problem = f"no path leads from {queue[0]!r} to {min(apart)!r}"
+        raise UsageError(f"the brokers must be connected, but {problem}")
     return parents
 
 

@@ -2,7 +2,8 @@
 
 import pytest
 
-from roamcheck import LATER, RoamcheckError, check, pubsub
+from roamcheck import LATER, RoamcheckError, check, hunt, pubsub
+from support.commands import roamcheck
 
 
 class Misspelt(pubsub.Broker):
@@ -81,3 +82,17 @@ def test_a_mistake_is_refused(broker, keywords, words):
 
 def test_a_helper_may_be_named_like_a_hook():
     assert "b1" in pubsub.model(WithHelper, pubsub.Subscriber)().nodes
+
+
+def test_a_map_with_an_island_is_refused_with_its_file_and_two_nodes(tmp_path):
+    (tmp_path / "map.txt").write_text("hall kitchen\nkitchen porch\nshed barn\n")
+    with pytest.raises(RoamcheckError, match=r"map\.txt: .* from 'barn' to 'hall'"):
+        hunt(pubsub.bundled("mft-pubsub-r"), graph=tmp_path / "map.txt")
+
+
+@pytest.mark.parametrize("command", ["check", "hunt", "sweep"])
+def test_a_protocol_beside_a_model_is_refused_with_the_way_to_choose_one(command, tmp_path):
+    model = tmp_path / "model.py"
+    model.write_text('from roamcheck import pubsub\nprotocol = pubsub.bundled("phoenix")\n')
+    out = ["--out", tmp_path / "out"] if command == "sweep" else []
+    assert "pubsub.bundled" in roamcheck(command, model, "--protocol", "phoenix", *out).stderr

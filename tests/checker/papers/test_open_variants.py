@@ -120,9 +120,6 @@ def test_an_event_that_waits_in_a_new_field_can_be_stranded_in_a_hunt():
 @pytest.mark.parametrize(
     ("protocol", "advice"),
     [
-        (sending(Hello()), "add handlers={Hello: function}"),
-        (sending(Hello(), to="s1"), "add subscriber_handlers={Hello: function}"),
-        (sending(Hello(), to="s1", handlers={Hello: ignore}), "add subscriber_handlers={Hello"),
         (sending(Hello(("e1", 0)), handlers={Hello: ignore}), "add returned={Hello: function}"),
         (sending(Hello(("s1", 0.5)), handlers={Hello: ignore}), "Hello holds a float"),
     ],
@@ -131,6 +128,19 @@ def test_an_undeclared_message_is_an_error_with_the_line_to_add(tmp_path, protoc
     with pytest.raises(ModelError) as error:
         check(scenario(tmp_path, PUBLISH), protocol=protocol)
     assert advice in str(error.value)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "advice"),
+    [
+        (sending(Hello()), "add handlers={Hello: function}"),
+        (sending(Hello(), to="s1"), "add subscriber_handlers={Hello: function}"),
+        (sending(Hello(), to="s1", handlers={Hello: ignore}), "add subscriber_handlers={Hello"),
+    ],
+)
+def test_a_message_without_a_handler_is_a_counterexample_with_advice(tmp_path, protocol, advice):
+    result = check(scenario(tmp_path, PUBLISH), protocol=protocol)
+    assert advice in " ".join(str(result.traces["no_exception"]).split())
 
 
 def test_each_position_of_a_tuple_has_its_own_type(tmp_path):

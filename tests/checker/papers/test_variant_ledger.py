@@ -132,15 +132,17 @@ def test_a_client_may_keep_an_event_and_hand_it_over_later(away):
     assert (s.received, layout.acts.clients.detach(s).received) == ((), ("e1",))
 
 
-@pytest.mark.parametrize(
-    "forged", [Note("s1", Received("e1")), Send("s1", Wish("unsubscribe", "f1"))]
-)
-def test_a_broker_cannot_speak_for_the_application(away, forged):
-    def on_pub(i, z, m, rules):
-        return Reaction(i, (forged,))
+def test_a_broker_cannot_speak_for_the_application(away):
+    def check_forged(send):
+        def on_pub(i, z, m, rules):
+            return Reaction(i, (send,))
+
+        return check(away, protocol=variant("mft-pubsub", {alg1_mobile_clients.on_pub: on_pub}))
 
     with pytest.raises(ModelError, match="b2 sends"):
-        check(away, protocol=variant("mft-pubsub", {alg1_mobile_clients.on_pub: on_pub}))
+        check_forged(Note("s1", Received("e1")))
+    result = check_forged(Send("s1", Wish("unsubscribe", "f1")))
+    assert "b2 sends Wish" in str(result.traces["no_exception"])
 
 
 def test_a_broker_cannot_keep_a_link_that_is_down(away):

@@ -6,12 +6,14 @@ import pytest
 
 import roamcheck
 from roamcheck import ModelError, variant
+from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
 from roamcheck.spec.algorithms import alg5_migrate, clients
-from roamcheck.spec.messages import Mig
+from roamcheck.spec.messages import Filters, Mig, Pub
+from roamcheck.spec.repaired import mftr_alg3_filters
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Broker, Send
-from support.open_variants import AWAY, check, scenario
+from support.open_variants import AWAY, PUBLISH, check, scenario, violated
 
 
 @dataclass(frozen=True)
@@ -69,6 +71,77 @@ def test_the_trace_shows_a_stray(away):
 
     result = check(away, protocol=pinging(lambda i: [i.me], always=[has_not_moved]))
     assert "to itself without a link, so it is lost" in str(result.traces["has_not_moved"])
+
+
+def forwarding(receivers, message=None):
+    """Return a variant whose brokers send each event, or `message`, to `receivers(i)`."""
+
+    def on_pub(i, z, m, rules):
+        return Reaction(i, tuple(Send(to, message or m) for to in receivers(i)))
+
+    return variant("mft-pubsub", {alg1.on_pub: on_pub})
+
+
+def next_hops(i):
+    return [hop for _, hop, _ in i.routing]
+
+
+SEARCHES = {
+    "scenario": lambda protocol: check("client-migration-publish", protocol),
+    "scope": lambda protocol: roamcheck.check(protocol=protocol, brokers=2, kinds=["client-move"]),
+    "hunt": lambda protocol: roamcheck.search(
+        protocol=protocol, brokers=2, examples=5, properties=["well-formed"]
+    ),
+}
+
+
+@pytest.mark.parametrize("search", SEARCHES)
+@pytest.mark.parametrize(
+    "protocol",
+    [
+        forwarding(lambda i: i.publishers),
+        forwarding(lambda i: i.neighbours, Filters(())),
+        forwarding(lambda i: i.neighbours, Ping()),
+    ],
+    ids=["to a publisher", "a subscriber's message to a broker", "an undeclared message"],
+)
+def test_a_message_that_no_handler_takes_is_a_counterexample(search, protocol):
+    text = str(SEARCHES[search](protocol).traces["no_exception"])
+    assert "UnhandledMessage" in text
+    assert "test_variant_sends.py:" in text
+
+
+@pytest.mark.parametrize("receivers", [next_hops, lambda i: [None]], ids=["route", "None"])
+def test_an_event_that_is_sent_without_a_link_can_be_lost(receivers):
+    result = check("client-migration-publish", forwarding(receivers))
+    assert "test_variant_sends.py:" in str(result.traces["delivered"])
+
+
+@pytest.mark.parametrize("links", ["instant", "queued"])
+def test_a_subscriber_may_publish_from_a_handler(tmp_path, links):
+    def on_pub(s, m, rules):
+        return clients.ClientReaction(s.accepted(m.event), (m,))
+
+    protocol = variant("mft-pubsub", subscriber_handlers={Pub: on_pub})
+    path = scenario(tmp_path, PUBLISH + 'subscribers.s2 = { at = "b2", filters = ["f1"] }\n')
+    result = check(path, protocol, {"client-links": links}, max_states=200)
+    assert "no-duplicate" in violated(result)
+
+
+def test_a_publisher_with_an_acknowledged_link_ignores_a_message():
+    def on_mig(i, z, m, rules):
+        i, sends = mftr_alg3_filters.on_mig(i, z, m, rules)
+        return Reaction(i, (*sends, *(Send(p, m) for p in i.publishers)))
+
+    moves = {"brokers": 1, "kinds": ["client-move"], "max_states": 200}
+    result = roamcheck.check(
+        protocol=variant("mft-pubsub-r", {mftr_alg3_filters.on_mig: on_mig}),
+        assumptions={"client-links": "instant"},
+        reading={"acknowledged-links": "on"},
+        **moves,
+    )
+    assert result.exit_code in (0, 3)  # it holds, or reaches `max_states`
+    assert not violated(result)
 
 
 @dataclass(frozen=True)

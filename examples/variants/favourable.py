@@ -1,4 +1,4 @@
-"""MFT-PubSub under the kindest reading of its papers that we found.
+"""MFT-PubSub as the prose of its papers describes it, plus resending.
 
     roamcheck check client-then-broker --protocol examples/variants/favourable.py
 
@@ -23,7 +23,7 @@ from roamcheck.spec.messages import Mig, Pub, Rep
 from roamcheck.spec.rules import Reaction, broadcast
 
 
-def with_kind_readings(rules):
+def with_fair_readings(rules):
     """Queue an event once per subscriber, and list in a PUB the subscribers that it is sent for."""
     readings = replace(rules.readings, queue="per-subscriber", return_to="original")
     return replace(rules, readings=readings)
@@ -34,7 +34,7 @@ def with_kind_readings(rules):
 
 
 def on_pub(i, z, m, rules):
-    i, sends = alg1.on_pub(i, z, m, with_kind_readings(rules))
+    i, sends = alg1.on_pub(i, z, m, with_fair_readings(rules))
     for s in m.sent_for:
         if not any(x == s and y != z and rules.matches(f, m.event) for f, y, x in i.routing):
             i = i.enqueued(m.event, s)
@@ -53,7 +53,7 @@ def on_return(i, y, m, rules):
     if not isinstance(m, Pub | Rep):
         return Reaction(i)
     sends = []
-    for s in returns.concerned(i, y, m, with_kind_readings(rules)):
+    for s in returns.concerned(i, y, m, with_fair_readings(rules)):
         # The sender is i itself and not y, or `on_rep` would refuse a route through y.
         i, resent = on_rep(i, i.me, Rep(m.event, s), rules)
         sends += resent

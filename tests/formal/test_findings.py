@@ -1,4 +1,4 @@
-"""TLC alone finds each row of FINDINGS.md, and passes the repair. No handler of ours runs here."""
+"""TLC alone finds each row of the findings, and passes the repair. No handler of ours runs here."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from formal.case import PROPERTIES, PUBLISHED, REPAIR, Case
 from formal.selection import ERASED_FILTERS
 from formal.tlc import Verdict
 from formal.translator import READINGS, UnspecifiedError
-from support.findings import ALWAYS, FINDINGS, settings_in
+from support.findings import FINDINGS, WITH_THE_PROSE, settings_in
 
 pytestmark = pytest.mark.usefixtures("tlc_jar")
 
@@ -66,7 +66,9 @@ def test_tlc_finds_the_failure(row):
     assert tlc.check([published(row)], [name]) == failure(name)
 
 
-@each_of(row for row in ROWS if row.status == ALWAYS or row.scenario == "merge-erases-filter")
+@each_of(
+    row for row in ROWS if row.status == WITH_THE_PROSE or row.scenario == "merge-erases-filter"
+)
 def test_tlc_finds_the_failure_under_its_fair_readings_too(row):
     name = row.settings["property"]
     fair = {reading: values[1] for reading, values in READINGS.items()}

@@ -8,6 +8,7 @@ from formal.tlc import Verdict
 OUTCOMES = {
     "LostEvent": Verdict.SAFETY_VIOLATED,
     "EndlessRun": Verdict.LIVENESS_VIOLATED,
+    "StaleDistance": Verdict.SAFETY_VIOLATED,
     "RepairPasses": Verdict.PASSED,
 }
 
@@ -56,6 +57,17 @@ Moves == RacingMoves("mft-pubsub", "listed").moves
 Model == "waiting" :> ThreeBrokers("mft-pubsub", "listed", "b2", Moves)"""
     config = config_of("EndlessRun").replace("EventualQuiescence", name)
     assert run_own_model(model, config) is Verdict.LIVENESS_VIOLATED
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("tlc_jar")
+def test_stale_distance_delivers_its_event_without_the_second_move():
+    """So the model shows the outdated route, and not a failure at the first move."""
+    model = (tlc.SPECIFICATION / "StaleDistance.tla").read_text(encoding="utf-8")
+    lines = [line for line in model.splitlines() if 'Move("second"' not in line]
+    one_move = "\n".join(lines).replace('{"second"}', '{"first"}')
+    verdict, _ = tlc.run(["StaleDistance"], {"StaleDistance.tla": one_move})
+    assert verdict is Verdict.PASSED
 
 
 @pytest.mark.usefixtures("tlc_jar")

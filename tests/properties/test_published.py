@@ -83,7 +83,7 @@ FAIR = (
     ("reroot", "joiner-only"),
     ("return-to", "original"),
 )
-KINDEST = Path(__file__).parents[2] / "examples" / "variants" / "favourable.py"
+FAVOURABLE = Path(__file__).parents[2] / "examples" / "variants" / "favourable.py"
 AS_PRINTED = "pseudocode as printed; try examples/variants/favourable.py"
 # Each failure's status, and the faults of the same steps under all the named fair readings.
 STATUS = {
@@ -126,6 +126,6 @@ def test_hypothesis_finds_and_shrinks_a_failure(name):
     for readings in (FAIR, named):
         fair_run, fair_story = play(PUBLISHED, kinds, pace, layout, script, readings)
         assert (fair_story, oracle.eventual_faults(fair_run)) == (story, fair_faults)
-    if status == AS_PRINTED and KINDEST.exists():  # a copy of this folder lacks the examples
-        kind_run, kind_story = play(str(KINDEST), kinds, pace, layout, script)
-        assert (kind_story, oracle.eventual_faults(kind_run)) == (story, set())
+    if status == AS_PRINTED and FAVOURABLE.exists():  # a copy of this folder lacks the examples
+        prose_run, prose_story = play(str(FAVOURABLE), kinds, pace, layout, script)
+        assert (prose_story, oracle.eventual_faults(prose_run)) == (story, set())

@@ -1,4 +1,4 @@
-"""Each row of FINDINGS.md has the status, effect and fix that it states.
+"""Each finding in FINDINGS.md and the appendix has the status, effect and fix that it states.
 
 The counterexamples of the appendix also execute the lines that they blame.
 """
@@ -7,17 +7,56 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 import shutil
+import subprocess
+import sys
+from collections import defaultdict
 from itertools import product
 from pathlib import Path
 
 import pytest
 
+from roamcheck.checker.sweeps.stores.parquet import read_rows
 from roamcheck.spec.readings import READINGS, REPAIRED, Kind
 from support.commands import roamcheck
-from support.findings import ALWAYS, AS_PRINTED, FINDINGS, KINDEST, UNCLAIMED, Finding, settings_in
+from support.figures import follow
+from support.findings import (
+    AS_PRINTED,
+    FAVOURABLE,
+    FINDINGS,
+    UNCLAIMED,
+    WITH_THE_PROSE,
+    Finding,
+    settings_in,
+)
 
 ROOT = Path(__file__).parents[2]
+FRONT_PAGE = (ROOT / "FINDINGS.md").read_text(encoding="utf-8")
+PROSE = (ROOT / "docs" / "appendix" / "prose.md").read_text(encoding="utf-8")
+# The rows of FINDINGS.md, as what becomes of the event and the command.
+HEADLINES = re.findall(r"^\| \d\. .* \| (.*) \| `(.*)` \|$", FRONT_PAGE, re.MULTILINE)
+EFFECT_OF_FATE = {
+    "Dropped": "Event dropped",
+    "Stored": "Event stored",
+    "Passed back and forth": "Event circulates forever",
+}
+# The other meanings of > in Algorithm 7, line 48, between the timestamps `new` and `own`.
+OTHER_ORDERS = {"number": "new.t > own.t", "pair": "(new.t, new.h) > (own.t, own.h)"}
+OTHER_ORDER = """
+from roamcheck import variant
+from roamcheck.spec.algorithms import alg7_consistency as alg7
+from roamcheck.spec.rules import Reaction
+
+def on_bsub(i, z, m, rules):
+    new, own = m.stamp, i.stamp(m.subscriber)
+    if not {is_greater}:
+        return Reaction(i)
+    # Forget the timestamp, so that the original's own test of line 48 lets the message pass.
+    return alg7.on_bsub(i.with_stamp(m.subscriber, 0, 0), z, m, rules)
+
+protocol = variant("mft-pubsub", replace={{alg7.on_bsub: on_bsub}})
+"""
 COUNTEREXAMPLES = re.findall(
     r"^\| `([\w-]+)` \| `([\w-]+)` \| (?:`(.*)` )?\| (\d+) \| (?:(Alg.*) )?\|$",
     (ROOT / "docs" / "appendix" / "findings.md").read_text(encoding="utf-8"),
@@ -77,16 +116,100 @@ def with_status(*statuses):
 
 
 def needs_a_rest(finding):
-    """Return whether the kindest reading misses only events whose broker lacked the filter."""
+    """Return whether favourable.py misses only events whose broker lacked the filter."""
     is_missed = finding.settings["property"] == "delivered"
-    return is_missed and not finding.fates(KINDEST, owed=lambda subscriber: subscriber.owed)
+    return is_missed and not finding.fates(FAVOURABLE, owed=lambda subscriber: subscriber.owed)
 
 
-every_finding = with_status(ALWAYS, AS_PRINTED, UNCLAIMED)
+every_finding = with_status(WITH_THE_PROSE, AS_PRINTED, UNCLAIMED)
+
+
+def headline(number):
+    """Return the appendix's row that has the command of this row of FINDINGS.md."""
+    _, command = HEADLINES[number - 1]
+    (finding,) = [each for each in FINDINGS if each.command == command]
+    return finding
+
+
+def test_the_front_page_is_short_and_has_no_percentage():
+    assert len(FRONT_PAGE.split()) <= 700
+    assert not re.search(r"%|per ?cent", FRONT_PAGE, re.IGNORECASE)
+
+
+def test_no_row_escapes_these_tests():
+    assert (len(HEADLINES), len(FINDINGS)) == (4, 13)
+    assert FRONT_PAGE.count("`roamcheck ") == 4
+
+
+@pytest.mark.parametrize("number", [1, 2, 3, 4])
+def test_a_row_of_the_front_page_is_a_row_of_the_appendix_that_the_repair_passes(number, tmp_path):
+    fate, command = HEADLINES[number - 1]
+    assert headline(number).effect == EFFECT_OF_FATE[fate]
+    assert headline(number).status == (WITH_THE_PROSE if number == 4 else AS_PRINTED)
+    assert roamcheck(*command.split()[1:], "--protocol", REPAIRED, cwd=tmp_path).returncode == 0
+
+
+def assert_each_hop_test_fails_its_row(changes):
+    far, stale = headline(3), headline(4)
+    assert far.fails(changes | {"hop-test": "message"})
+    assert not far.fails(changes | {"hop-test": "listed"})
+    assert stale.fails(changes | {"hop-test": "listed"})
+
+
+def test_the_hop_test_fails_either_way():
+    assert_each_hop_test_fails_its_row({})
+
+
+@pytest.fixture(params=OTHER_ORDERS)
+def other_order(request, tmp_path):
+    """Return the path of a variant with another meaning of > in Algorithm 7, line 48."""
+    path = tmp_path / f"by_{request.param}.py"
+    path.write_text(OTHER_ORDER.format(is_greater=OTHER_ORDERS[request.param]), encoding="utf-8")
+    return str(path)
+
+
+def test_another_order_of_timestamps_saves_stale_distance_but_no_hop_test(other_order):
+    printed = {"protocol": other_order, "hop-test": "message"}
+    assert not headline(4).fails(printed)
+    routes = headline(4).command.replace("delivered", "routing-converged")
+    assert Finding("", "", routes, "").fails(printed)
+    assert_each_hop_test_fails_its_row({"protocol": other_order})
+
+
+def test_another_order_of_timestamps_contradicts_figure_4(other_order):
+    with pytest.raises(AssertionError, match="'b5', 'b2', Bsub"):
+        follow("figure-4", protocol=other_order)
+
+
+def test_only_resending_removes_the_failures_of_returned_events(tmp_path):
+    lines = Path(FAVOURABLE["protocol"]).read_text(encoding="utf-8").splitlines(keepends=True)
+    stores = tmp_path / "stores.py"
+    stores.write_text("".join(each for each in lines if "returns.on_return:" not in each), "utf-8")
+    rows = [finding for finding in FINDINGS if finding.status == AS_PRINTED]
+    assert [row for row in rows if row.fails({"protocol": str(stores)})] == rows[-2:]
+
+
+@pytest.mark.parametrize("number", [1, 3, 4])
+def test_no_drop_tells_a_dropped_event_from_a_stored_one(number):
+    fate, command = HEADLINES[number - 1]
+    row = Finding("", "", command.replace("delivered", "no_drop"), "")
+    protocol = str(ROOT / "examples" / "variants" / "no_drop.py")
+    assert row.fails({"protocol": protocol}) == (fate == "Dropped")
+
+
+def test_the_page_on_the_prose_agrees_with_the_kinds_of_the_readings():
+    def kinds_in(text):
+        named = re.findall(r"(?m)^\|[^|]*`([\w-]+)=([\w-]+)`", text)
+        return {name: APPLICABLE[name].kind(value) for name, value in named}
+
+    supported, unsupported = map(kinds_in, PROSE.split("We found no support"))
+    assert supported.pop("on-return") == Kind.FIX  # as its row says
+    assert set(supported.values()) == {Kind.LITERAL, Kind.FAIR}
+    assert set(unsupported.values()) == {Kind.FIX}
 
 
 def test_the_tables_have_the_three_statuses_and_the_mixtures_have_both_hop_tests():
-    assert {finding.status for finding in FINDINGS} == {ALWAYS, AS_PRINTED, UNCLAIMED}
+    assert {finding.status for finding in FINDINGS} == {WITH_THE_PROSE, AS_PRINTED, UNCLAIMED}
     assert {mixture["hop-test"] for mixture in FAIR_MIXTURES} == {"message", "listed"}
 
 
@@ -98,13 +221,13 @@ def test_the_command_fails_as_written_and_passes_with_its_fix(finding, tmp_path)
 
 
 @every_finding
-def test_the_kindest_reading_passes_exactly_the_bugs_of_the_pseudocode_as_printed(finding):
-    assert finding.fails(KINDEST) == (finding.status != AS_PRINTED)
+def test_favourable_passes_exactly_the_bugs_of_the_pseudocode_as_printed(finding):
+    assert finding.fails(FAVOURABLE) == (finding.status != AS_PRINTED)
 
 
-def test_the_kindest_reading_leaves_stored_the_event_that_circulated():
+def test_favourable_leaves_stored_the_event_that_circulated():
     command = "roamcheck check loop-after-hand-over --property delivered --world ideal"
-    assert Finding("", "", command, "").fates(KINDEST) == {"Event stored"}
+    assert Finding("", "", command, "").fates(FAVOURABLE) == {"Event stored"}
 
 
 @every_finding
@@ -117,7 +240,7 @@ def test_named_fair_readings_remove_the_failure_only_if_the_fix_is_one(finding):
         assert [mixture for mixture in FAIR_MIXTURES if not finding.fails(mixture)] == []
 
 
-@with_status(ALWAYS, UNCLAIMED)
+@with_status(WITH_THE_PROSE, UNCLAIMED)
 def test_exactly_duplicates_silent_losses_and_unknown_subscribers_are_outside_the_claims(finding):
     is_silent = finding.system({}).config.layout().assume.radio == "silent"
     is_excused = is_silent or finding.effect == "Duplicate" or needs_a_rest(finding)
@@ -146,7 +269,7 @@ def test_the_effect_is_what_happens_to_the_event(finding):
             others = fates if finding.status == UNCLAIMED else set()
             assert fates == {finding.effect, *others}, changes
         if finding.status != AS_PRINTED:
-            assert finding.fates(KINDEST) == {finding.effect}
+            assert finding.fates(FAVOURABLE) == {finding.effect}
 
 
 @every_finding
@@ -172,16 +295,50 @@ def test_one_mixture_removes_the_loop_that_needs_no_move_of_a_client():
 
 
 @pytest.mark.slow
-def test_the_kindest_reading_passes_the_overlapping_hand_overs_of_the_rivals_table(tmp_path):
-    shutil.copy(KINDEST["protocol"], tmp_path)
-    (tmp_path / "kind.py").write_text(
-        "import favourable\nfrom roamcheck import pubsub\n"
-        "model = pubsub.bundled(favourable.protocol)\n",
+@pytest.mark.parametrize("case", ["announced", "silent", "overlapping", "migration", "partition"])
+def test_the_repair_has_no_lead_over_favourable_in_the_rivals_table(case, tmp_path):
+    shutil.copytree(ROOT / "examples" / "rivals", tmp_path, dirs_exist_ok=True)
+    shutil.copy(FAVOURABLE["protocol"], tmp_path)
+    (tmp_path / "prose.py").write_text(
+        "import favourable, table\nfrom roamcheck import pubsub\n"
+        "model = table.row(pubsub.bundled(favourable.protocol))\n",
         encoding="utf-8",
     )
-    sizes = ("topics=a", "kinds=announced-move", "moves=2", "overlap=2", "events=1")
-    options = [f"--set={size}" for size in sizes]
-    assert roamcheck("check", "kind.py", *options, "--workers=1", cwd=tmp_path).returncode == 0
+    command = f"check prose.py:model --set case={case} --workers 1 --json -"
+    result = json.loads(roamcheck(*command.split(), cwd=tmp_path).stdout)
+    verdicts = {name: each["verdict"] for name, each in result["properties"].items()}
+    assert verdicts["no_loss"] == "holds"
+    assert "unknown" not in verdicts.values()
+    # These are the repair's cells: "ok" if hand-overs overlap, and otherwise "reordered".
+    violated = [name for name, verdict in verdicts.items() if verdict == "violated"]
+    assert violated == ([] if case == "overlapping" else ["in_order"])
+
+
+@pytest.mark.slow
+def test_the_appendix_counts_the_failures_of_all_scenarios_with_two_moves(tmp_path):
+    section = PROSE.partition("\n## All scenarios with two moves\n")[2]
+    (commands,) = re.findall(r"```console\n(.*?)```", section, re.DOTALL)
+    script = f'roamcheck() {{ {shlex.quote(sys.executable)} -m roamcheck "$@"; }}\n'
+    script += re.sub(r"(?m)^\$ ", "", commands)
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    subprocess.run(["bash", "-c", script], cwd=tmp_path, capture_output=True, check=False)
+
+    outcomes = defaultdict(dict)
+    for path in tmp_path.glob("*.d/jobs/*.parquet"):
+        for row in read_rows(path):
+            outcomes[row["protocol"]][row["scenario"]] = row["outcome"]
+    assert [len(each) for each in outcomes.values()] == [492] * 5
+    failing = {
+        protocol: {scenario for scenario in each if each[scenario] == "violated"}
+        for protocol, each in outcomes.items()
+    }
+    printed, dropping = failing["mft-pubsub"], failing["mft-pubsub+no_drop"]
+    resending = failing["mft-pubsub+favourable"]
+    rows = [printed, dropping, printed - dropping, failing["mft-pubsub+stores"], resending]
+    counts = [len(row) for row in (*rows, failing[REPAIRED])]
+    assert counts == [int(cell) for cell in re.findall(r"(?m)\| (\d+) \|$", section)]
+    assert dropping <= printed
+    assert len(resending - printed) == 6
 
 
 def test_the_demo_is_a_bug_of_the_pseudocode_as_printed():

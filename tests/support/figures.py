@@ -180,9 +180,12 @@ def step_of(model: Model, item: Item) -> int:
     raise KeyError(item)
 
 
-def follow(figure: str, readings: str = "printed") -> tuple[Model, tuple[int, ...], State]:
+def follow(
+    figure: str, readings: str = "printed", protocol: str | None = None
+) -> tuple[Model, tuple[int, ...], State]:
     """Execute a figure, asserting each message. Return the model, step indices and final state."""
-    scenario, protocol, items = FIGURES[figure]
+    scenario, own_protocol, items = FIGURES[figure]
+    protocol = protocol or own_protocol
     model = ideal_config(load_scenario(scenario), protocol=protocol, readings=readings).model()
     state, steps = model.initial_states[0], []
     # The expected BTAB payloads: the sender's table after it handled the receiver's own BMIG.

@@ -1,4 +1,4 @@
-"""Read the rows of FINDINGS.md, and run them with roamcheck."""
+"""Read the counterexamples of docs/appendix/findings.md, and run them with roamcheck."""
 
 import re
 from dataclasses import dataclass
@@ -12,10 +12,10 @@ from roamcheck.spec.state import owed_events
 
 ROOT = Path(__file__).parents[2]
 # A row's status is the heading of its table.
-ALWAYS = "Under every fair reading, the kindest included"
+WITH_THE_PROSE = "With the prose, plus resending"
 AS_PRINTED = "In the pseudocode as printed"
 UNCLAIMED = "Outside the papers' claims"
-KINDEST = {"protocol": str(ROOT / "examples" / "variants" / "favourable.py")}
+FAVOURABLE = {"protocol": str(ROOT / "examples" / "variants" / "favourable.py")}
 
 
 def settings_in(options):
@@ -81,8 +81,8 @@ class Finding:
 
 def findings():
     """Yield the rows of the tables. A row in another form is an error, so none is skipped."""
-    page = (ROOT / "FINDINGS.md").read_text(encoding="utf-8")
-    section = page.partition("\n## What fails in MFT-PubSub\n")[2].partition("\n## ")[0]
+    page = (ROOT / "docs" / "appendix" / "findings.md").read_text(encoding="utf-8")
+    section = page.partition("\n## Counterexamples\n")[2].partition("\n### Lengths and")[0]
     for part in section.split("\n### ")[1:]:
         status, *lines = part.splitlines()
         _header, _rule, *rows = (line for line in lines if line.startswith("|"))

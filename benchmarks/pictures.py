@@ -29,16 +29,30 @@ def roamcheck(*words: str | Path, cwd: Path, expected: int = 0) -> bytes:
     return done.stdout
 
 
+def photograph(page: Path, name: str, width: int, height: int) -> None:
+    with sync_playwright() as driver:
+        browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
+        tab = browser.new_page(viewport={"width": width, "height": height})
+        tab.goto(page.as_uri())
+        tab.screenshot(path=PICTURES / name)
+
+
 def draw_counterexample(scratch: Path) -> None:
     roamcheck("check", "client-then-broker", "--property", "delivered", cwd=scratch, expected=1)
     (trace,) = scratch.glob("roamcheck-traces/*.jsonl")
     page = scratch / "page.html"
     page.write_bytes(roamcheck("replay", trace, "--to", "html", cwd=scratch))
-    with sync_playwright() as driver:
-        browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
-        tab = browser.new_page(viewport={"width": 1280, "height": 880})
-        tab.goto(page.as_uri())
-        tab.screenshot(path=PICTURES / "counterexample.png")
+    photograph(page, "counterexample.png", width=1280, height=880)
+
+
+def draw_sweep_report(scratch: Path) -> None:
+    """Draw the report of the sweep in docs/guides/variants.md."""
+    guide = (ROOT / "docs" / "guides" / "variants.md").read_text(encoding="utf-8")
+    shutil.copy(ROOT / "examples" / "variants" / "announce.py", scratch / "mine.py")
+    sweep, report = re.findall(r"^\$ roamcheck (.* hunt\.d .*)", guide, re.MULTILINE)
+    roamcheck(*sweep.split(), cwd=scratch, expected=1)
+    roamcheck(*report.split(), "--master=none", cwd=scratch)
+    photograph(scratch / "report.html", "sweep-report.png", width=1100, height=1500)
 
 
 def draw_delivery_by_brokers(runs: Path, scratch: Path) -> None:
@@ -58,6 +72,7 @@ def main() -> None:
     runs = parser.parse_args().runs.resolve()
     with TemporaryDirectory() as scratch:
         draw_counterexample(Path(scratch))
+        draw_sweep_report(Path(scratch))
         draw_delivery_by_brokers(runs, Path(scratch))
 
 

@@ -19,7 +19,7 @@ T = TypeVar("T")
 STORED_NAME = "stored name of terminates"  # a key of the manifest's "asked"
 # The keys of a record under which property names occur, as values or as nested keys.
 NAME_KEYS: tuple[str, ...] = ("property", "properties", "conjunct", "judged_runs", "verdicts")
-NAME_KEYS += ("never_judged", "not_violated", "rates")
+NAME_KEYS += ("never_judged", "not_violated", "rates", "untested_runs")
 
 
 def name_inputs(systems: Iterable[HasStoredNames]) -> dict[str, str]:

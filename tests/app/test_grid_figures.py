@@ -140,7 +140,8 @@ def test_a_panel_of_failures_names_the_failure_and_its_legend_the_reading(tmp_pa
     record, _ = swept(tmp_path, f"{options} --brokers=3,4 --moves=12 --seeds=12")
     exhibit = grid_figures.failures_exhibit(HuntSummary(record))
     figure = exhibit.plot()
-    assert [axes.get_title() for axes in figure.axes] == ["any failure", "event not delivered"]
+    titles = [axes.get_title() for axes in figure.axes]
+    assert titles == ["any failure", "event not delivered", grid_figures.UNTESTED]
     assert [text.get_text() for text in figure.legends[0].texts] == ["mft-pubsub hop-test=listed"]
     assert "hop-test=listed" in exhibit.caption
     assert "delivered" in {row[2] for row in exhibit.table}  # scripts read the property's name
@@ -165,3 +166,46 @@ def test_every_figure_and_caption_names_each_reading(tmp_path, options):
     paths = [path for kind in ("svg", "txt", "html") for path in tmp_path.glob(f"f/*.{kind}")]
     assert len(paths) >= 3
     assert [p.name for p in paths if not all(r in p.read_text("utf-8") for r in readings)] == []
+
+
+def test_delivery_and_messages_each_keep_to_a_column():
+    points = [
+        curves.Point("a", {"brokers": brokers, "loss": loss}, measure, curves.Estimate(1))
+        for brokers in "468"
+        for loss in "012"
+        for measure in ("delivered (%)", "messages")
+    ]
+    panels = curves.plot_points(points).axes
+    places = {(each.get_ylabel(), each.get_subplotspec().colspan.start) for each in panels}
+    assert places == {("delivered (%)", 0), ("messages", 1)}
+
+
+@pytest.mark.parametrize(
+    ("entry", "rate", "texts"),
+    [
+        ({"radio": "silent"}, 0.2, [wording.UNREPORTED]),
+        ({"radio": "detected"}, 0.2, [wording.UNREPORTED]),
+        ({"radio": "detected"}, 0, []),
+        ({"reading_values": {"acknowledged-links": "on"}}, 0.2, [wording.REPEATED]),
+        ({"radio": "silent", "is_model": True}, 0.2, [wording.UNREPORTED]),
+        ({"radio": "detected", "is_model": True}, 0.2, [wording.RETURNED]),
+    ],
+)
+def test_the_closing_block_says_what_becomes_of_control_messages(grid, entry, rate, texts):
+    entries = [each | entry for each in grid[0].asked["configurations"]]
+    asked = {"configurations": entries, "rates": [rate], "pause": 1, "model_notes": []}
+    ending = wording.delivery_ending(DeliverySummary(grid[0], asked=grid[0].asked | asked))
+    assert [fact.text for fact in ending.facts if fact.label == "control"] == texts
+
+
+def test_the_verdicts_of_several_models_are_exported(tmp_path):
+    for name, protocol in ("one", "mft-pubsub"), ("two", "mft-pubsub-r"):
+        text = f"from roamcheck import pubsub\nprotocol = pubsub.bundled({protocol!r})\n"
+        (tmp_path / f"{name}.py").write_text(text)
+    sizes = "--set=kinds=client-move --set=brokers=2 --set=moves=1 --set=topics=a"
+    swept(tmp_path, f"one.py two.py {sizes} --workers=1")
+    roamcheck("report", "d", "--master=none", "--figures=f", cwd=tmp_path)
+    rows = csv.DictReader((tmp_path / "f/verdicts-by-model.csv").read_text().splitlines())
+    verdicts = [(row["model"], row["no_duplicate"], row["in_order"]) for row in rows]
+    assert verdicts == [("one", "holds", "reordered"), ("two", "holds", "reordered")]
+    assert (tmp_path / "f/costs-1.csv").exists()

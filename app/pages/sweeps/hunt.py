@@ -122,7 +122,8 @@ def failure_rates(summary: HuntSummary) -> str:
             rows.append(
                 f'<b>{escape(hunt["label"])}</b><div class="share" style="{style}"></div>'
                 f"<span>{hunt['cut_short']:,} of {plural(rate['searches'], 'seed')} fail"
-                f" (95% interval: {rate['low']:.{digits}%}–{rate['high']:.{digits}%})</span>"
+                f" (95% interval: {rate['low']:.{digits}%}–{rate['high']:.{digits}%})"
+                f"{hunt_overview.untested_suffix(hunt['untested'])}</span>"
             )
     return f'<div class="shares">{"".join(rows)}</div>'
 

@@ -83,7 +83,9 @@ def merged_cells(cells: Sequence[Row]) -> Row:
     hunt |= {key: sum(cell[key] for cell in cells) for key in (*SUMS, "shrunk")}
     hunt |= {key: shared([cell[key] or [] for cell in cells]) for key in SHARED}
     hunt["notes"] = sorted({text for cell in cells for text in cell["notes"]})
-    hunt["judged_runs"] = sum((Counter(cell["judged_runs"]) for cell in cells), Counter())
+    hunt["untested"] = sum(cell["untested"] or 0 for cell in cells)
+    for key in ("judged_runs", "untested_runs"):
+        hunt[key] = sum((Counter(cell[key]) for cell in cells), Counter())
     hunt["last_shrunk_seed"] = max(cell["last_shrunk_seed"] or 0 for cell in cells)
     if peaks := [cell["exercised"] for cell in cells if cell["exercised"]]:
         hunt["exercised"] = {name: max(each[name] for each in peaks) for name in peaks[0]}

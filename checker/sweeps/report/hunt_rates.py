@@ -18,7 +18,7 @@ from roamcheck.checker.sweeps.schema import Row
 from .delivery_wording import run_counts
 from .hunt_comparison import ANY, seeds_by_property
 from .hunt_grid import cell_numbers, distinct_cells
-from .hunt_overview import Table
+from .hunt_overview import UNTESTED_NOTE, Table, untested_rows
 from .kinds import HuntSummary
 
 WITH_MOVE = "runs with the move"
@@ -35,7 +35,8 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
     """Return the percentages of failing runs, with a column for each value of the longest axis.
 
     Each protocol and value of the other axes has a group of rows: one for ANY, one for each
-    property that fails in the group, and one for the moves if the kinds of move vary.
+    property that fails in the group, one for any untested runs, and one for the moves if the kinds
+    of move vary.
     """
     axes = varied(summary.hunts)
     across = max(axes, key=lambda name: len(axes[name]))
@@ -53,13 +54,14 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
         for name in names:
             if name == ANY or any(seeds_by_property(cell)[name] for cell in cells):
                 rows.append([*keys, name, *(rate_text(cell, name) for cell in cells)])
+        rows += untested_rows(cells, *keys)
         if "kinds" in axes:
             rows.append([*keys, WITH_MOVE, *map(moves_text, cells)])
     runs = run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
     has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
     subject = "Failing or suspected runs" if has_suspects else "Failing runs"
     title = f"{subject} by {across}, in % of {runs} (95% Wilson interval)"
-    note = HIDING
+    note = f"{HIDING} {UNTESTED_NOTE}" if untested_rows(summary.hunts) else HIDING
     if repeats := [label for label in cell_numbers(summary.hunts) if label not in shown]:
         note += f" Left out, since the readings change no run: {'; '.join(repeats)}."
     return Table(title, ["protocol", *others, "property", *axes[across]], rows, note)

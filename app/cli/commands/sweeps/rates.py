@@ -17,7 +17,7 @@ from roamcheck.checker.support.text import escape_controls, wrap_words
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.hunt_comparison import ANY
 from roamcheck.checker.sweeps.report.hunt_endings import CUT_SHORT
-from roamcheck.checker.sweeps.report.hunt_overview import Table
+from roamcheck.checker.sweeps.report.hunt_overview import UNTESTED, Table
 from roamcheck.checker.sweeps.report.hunt_rates import WITH_MOVE, rate_table
 from roamcheck.checker.sweeps.report.kinds import HuntSummary, Summary
 from roamcheck.checker.verdicts.ending import Ending
@@ -69,7 +69,7 @@ def rate_lines(table: Table, is_bundled: bool) -> list[str]:
         if name == ANY:
             name = " ".join(words) or ANY
         else:
-            name = f"- {name if name == WITH_MOVE else failure_name(name, is_bundled)}"
+            name = f"- {name if name in (WITH_MOVE, UNTESTED) else failure_name(name, is_bundled)}"
         rows.append([name, *row[keys + 1 :]])
     columns = [table.rows[0][0] if has_one_protocol else "protocol", *table.columns[keys + 1 :]]
     title = wrap_words(f"{table.title}:", page_width())

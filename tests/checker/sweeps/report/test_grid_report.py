@@ -166,6 +166,7 @@ def test_an_old_hunt_has_shares_but_no_moves(tmp_path):
         rate = hunt["rates"]["any failure"]
         assert (rate["violated"], rate["searches"]) == (sum(failed), len(failed))
         assert (hunt["workload"], hunt["runs_with_move"]) == (None, {})
+        assert hunt["untested"] is None
 
 
 @pytest.mark.parametrize(

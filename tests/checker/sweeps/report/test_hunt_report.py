@@ -94,7 +94,7 @@ def test_a_seed_counts_against_every_property_that_it_violates(hunt):
     assert counts["routing-converged"] >= counts["no-routing-loop"] > 0
     assert "well-formed" in published["not_violated"]
     assert counts.keys().isdisjoint(published["not_violated"])
-    assert f"failure ended {published['violated']} of its runs early" in summary["result"][1]
+    assert f"failure ended {published['violated']} of its runs early" in summary["result"][2]
 
 
 def test_rows_that_name_only_the_leading_failure_clear_no_property(hunt, tmp_path):

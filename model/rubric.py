@@ -19,6 +19,9 @@ Call = tuple[str, ...]  # a move, as the name of its function and then the argum
 class Criterion(NamedTuple):
     word: str | None = None  # the word that the table shows for a violation, such as "lost"
     goal: str | None = None  # a pass counts only if this `sometimes` goal is reached
+    # A weaker property and a milder word. The table shows that word for a violation if an
+    # exhaustive check finds that the weaker property holds.
+    milder: tuple[str, str] | None = None
 
 
 class Workload(NamedTuple):

@@ -27,6 +27,7 @@ from .nodes import JUDGE, Broker, Subscriber
 from .parts import FILTERS, nodes_and_links, timer_names
 from .promises import PROMISES, optional_properties
 from .reconnect import hear_of_end, with_late_ends
+from .rubric import owed_is_stored
 from .validation import chosen, require_counts, validate_class, validate_keywords
 
 if TYPE_CHECKING:
@@ -171,6 +172,10 @@ def bundled(name: str | Variant, **keywords: Any) -> Callable[..., Network]:
     classes = bundled_classes(name, **readings)
     parameters = signature(model(*classes)).parameters
     validate_keywords(others, [*parameters, *READING_KEYWORDS], "pubsub.bundled")
+    # Only here do we know where brokers store events: a user's subclass may keep them anywhere.
+    at_end = others.get("when_quiescent", ())
+    if classes[0].family.protocol.queues and isinstance(at_end, Iterable):
+        others["when_quiescent"] = [*at_end, owed_is_stored]
     return model(*classes, **others)
 
 

@@ -7,18 +7,35 @@ hand-over, in which a subscriber moves to another broker.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from roamcheck.model.network import Network
+from roamcheck.model.property_flags import on_request
 from roamcheck.model.rubric import Call, Criterion, Rubric, Workload
 
 from . import environment as env
-from .nodes import line_of
+from .judge import Judge
+from .nodes import Broker, line_of
 
 HAND_OVERS = 8  # the number of hand-overs that are measured on each graph
 WORDS = {"no_loss": "lost", "no_duplicate": "doubled", "in_order": "reordered"}
+
+
+def dropped_events(judge: Judge, nodes: Iterable[Any]) -> list[tuple[str, str]]:
+    """Return each owed (subscriber, event) that no broker of a bundled protocol stores."""
+    brokers = [node.own for node in nodes if isinstance(node, Broker)]  # type: ignore[attr-defined]
+    kept = {(s, event) for b in brokers for s, queue in b.queues for event in queue}
+    kept |= {(h.subscriber, sent.event) for b in brokers for h in b.histories for sent in h.sent}
+    return [(s, event) for s in judge.served for event in judge.owed[s] if (s, event) not in kept]
+
+
+@on_request
+def owed_is_stored(judge: Judge, net: Any) -> bool:
+    """An owed event that has not arrived is still in a broker's queue or replay history."""
+    return not dropped_events(judge, net.nodes.values())
 
 
 class ComparableNetwork(Network, Rubric):
@@ -32,7 +49,10 @@ class ComparableNetwork(Network, Rubric):
         return self.environment
 
     def criteria(self) -> Mapping[str, Criterion]:
-        return {name: Criterion(word, "something_is_owed") for name, word in WORDS.items()}
+        criteria = {name: Criterion(word, "something_is_owed") for name, word in WORDS.items()}
+        if owed_is_stored in self.when_quiescent:
+            criteria["no_loss"] = criteria["no_loss"]._replace(milder=("owed_is_stored", "stored"))
+        return criteria
 
     def untested(self, calls: Sequence[Call] | None) -> Collection[str]:
         """Return ["in_order"] if too few events are published to test their order, or else [].

@@ -27,6 +27,7 @@ from . import judge as oracle
 from .clues import EventInvestigation
 from .environment import World
 from .nodes import JUDGE, READY
+from .rubric import dropped_events, owed_is_stored
 
 CRASH = f"crash{MOVE_SUFFIX}"
 DEPARTURES = ("detach", "depart")
@@ -118,6 +119,8 @@ def story(trace: Trace) -> list[str]:
     paragraphs = [moves_paragraph(trace)]
     if wrong := misdelivery(trace):
         paragraphs.append(f"{wrong.sentence} {wrong.detail}".rstrip())
+        case = EventInvestigation(trace, Subject(wrong.subscriber, wrong.event, wrong.is_missing))
+        paragraphs += (f"In step {clue.step}, {clue.text}." for clue in case.leading_clues())
     return [*filter(None, paragraphs)]
 
 
@@ -155,6 +158,9 @@ def find_misdelivery(trace: Trace) -> Misdelivery | None:
     judge = judge_of(trace.steps[-1], trace.steps[-1].after)
     if trace.property == oracle.no_loss.__name__:
         return next((loss(trace, s, e) for s in judge.served for e in judge.owed[s]), None)
+    if trace.property == owed_is_stored.__name__:
+        nodes = trace.system.presenter.nodes(trace.model, trace.vectors[-1]).values()
+        return next((loss(trace, *e) for e in dropped_events(judge, map(live_node, nodes))), None)
     if trace.property == oracle.service_resumes.__name__ and not judge.leaving:
         return next((loss(trace, s, event) for s, event in judge.due), None)
     if trace.property not in (oracle.no_duplicate.__name__, oracle.in_order.__name__):

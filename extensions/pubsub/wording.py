@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from roamcheck.checker.core.networks.assumptions import assumed
-from roamcheck.checker.counterexamples.clues.investigation import Investigation, Subject
+from roamcheck.checker.counterexamples.clues.investigation import Subject
 from roamcheck.checker.counterexamples.presenter.losses import Loss
 from roamcheck.checker.counterexamples.presenter.presenter import NodePresenter
 from roamcheck.checker.counterexamples.traces import fates
@@ -30,7 +30,7 @@ from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .clues import EventInvestigation
+from .clues import RETURN_TO, EventInvestigation
 from .environment import StayingWorld
 from .nodes import JUDGE, Broker, Direct, line_of
 from .reconnect import ATTRIBUTES
@@ -310,12 +310,18 @@ class StoryPresenter(NodePresenter):
         return ("", ()) if wrong is None else (wrong.event, wrong.steps)
 
     @override
-    def investigation(self, trace: Trace) -> Investigation:
+    def investigation(self, trace: Trace) -> EventInvestigation:
         wrong = misdelivery(trace)
         subject = wrong and Subject(
             wrong.subscriber, wrong.event, wrong.is_missing, wrong.overtaker
         )
         return EventInvestigation(trace, subject)
+
+    @override
+    def modelling_choice(self, trace: Trace) -> str | None:
+        with self.imports():
+            depends = misdelivery(trace) and self.investigation(trace).returns_by_table
+        return RETURN_TO if depends else None
 
     @override
     def explain(self, trace: Trace) -> str:

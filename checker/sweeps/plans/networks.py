@@ -31,7 +31,7 @@ from roamcheck.checker.support.storage.resume import SOURCES
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.names import name_inputs
 from roamcheck.checker.sweeps.schema import JobRow, Row
-from roamcheck.model.rubric import Rubric
+from roamcheck.model.rubric import Rubric, rubric_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 
 from .grid import Combination
@@ -139,7 +139,10 @@ class NetworkChecker(JobChecker):
         target = self.models[index].target
         system = load_combination(target, combination, world, self.properties, self.libraries)
         if len(self.models) > 1 and isinstance(system, NetworkSystem):
-            return system.select(compared_properties(system))
+            weaker = [
+                c.milder[0] for c in rubric_of(system.network).criteria().values() if c.milder
+            ]
+            return system.select(compared_properties(system, weaker))
         return system
 
     def warm_search(self, system: System) -> WarmSearch | None:

@@ -18,7 +18,7 @@ from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
-from roamcheck.checker.sweeps.schema import JobRow, ViolationEntry, stored_warnings
+from roamcheck.checker.sweeps.schema import CHOICE, JobRow, ViolationEntry, stored_warnings
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.gate import warnings_json
@@ -188,6 +188,14 @@ def cell_of(totals: ConfigurationTotals) -> dict[str, object]:
     rubric = totals.rubric or {"criteria": {}, "cost": None}
     words = {name: each["word"] for name, each in rubric["criteria"].items()}
     failed = sorted(name for name, _ in totals.verdicts if totals.failure(name))
+    for name, each in rubric["criteria"].items():
+        weaker, word = each.get("milder") or (None, None)  # releases before 0.15 lack the key
+        is_proved = totals.proof and (weaker, "holds") in totals.verdicts
+        # An execution that raises or never ends could hide a violation of the weaker property.
+        if is_proved and name in failed and not any(map(totals.failure, rubric["premises"])):
+            words[name] = word
+        if weaker in failed and name in failed:  # the word for `name` already says it
+            failed.remove(weaker)
     properties = {
         name: {"word": words.get(name), "status": totals.status(name)} for name in (*words, *failed)
     }
@@ -267,6 +275,14 @@ def notes(matrix: Row) -> Iterator[str]:
     if matrix["shared"]:
         yield f"In every column: {' '.join(matrix['shared'])}."
     yield LEGEND
+    if any(each["word"] == "stored" for c in matrix["cells"] for each in c["properties"].values()):
+        yield "Stored: an event has not arrived when the moves end, but a broker still has it."
+    dependent: dict[str, dict[str, None]] = defaultdict(dict)  # the cells, by modelling choice
+    for row in matrix["traces"]:
+        if choice := row["values"].get(CHOICE):
+            dependent[choice][f"{row['network']} with {row['column']}"] = None
+    for choice, cells in dependent.items():
+        yield f"In {', '.join(cells)}, a trace depends on our modelling choice {choice}."
     for cell in matrix["cells"]:
         if cell["cost"] and "error" in cell["cost"]:
             where = f"{cell['network']} with {cell['column']}"

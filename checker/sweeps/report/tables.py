@@ -39,7 +39,7 @@ JOB_COLUMNS = (
 # For each move, the name of a derived column that says whether a run made that move.
 MADE = {move: "made_" + move.replace("-", "_") for move in MOVES}
 # What `Reader.traces` returns of a violation, besides its "job".
-TRACE_FIELDS = ("cause", "conjunct", "cause_lines", "trace")
+TRACE_FIELDS = ("cause", "conjunct", "cause_lines", "trace", "values")
 
 
 class Tally(NamedTuple):

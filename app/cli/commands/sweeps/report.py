@@ -213,6 +213,8 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
     if example is not None:
         if not isinstance(summary, HuntSummary):  # a hunt's ending already names this example
             ending = ending._replace(cause=example_text(summary, example))
+            if choice := example.get("modelling_choice"):
+                ending = ending.adding(Fact("cause", f"our modelling choice {choice}"))
         if can_replay(example):
             commands.append(Command(f"{replay_command(example)} --open"))
     if not summary.html:

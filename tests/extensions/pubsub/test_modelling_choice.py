@@ -4,12 +4,13 @@ import json
 
 import pytest
 
-from roamcheck import check, pubsub, variant
+from roamcheck import check, pubsub, replay, variant
 from roamcheck.checker.sweeps.report.matrix import ConfigurationTotals, cell_of
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import returns
 from roamcheck.spec.rules import Reaction
 from support.commands import roamcheck
+from support.stored import SAMPLES
 
 SMALL = {"kinds": "migrate", "moves": 1, "events": 1, "topics": "a"}
 CHOICE = "our modelling choice return-to=table"
@@ -142,3 +143,8 @@ def test_stored_needs_a_proof(milder, proof, verdicts, word):
         rubric=rubric, proof=proof, verdicts={("p", "violated"), *verdicts}
     )
     assert cell_of(totals)["properties"]["p"]["word"] == word
+
+
+def test_a_trace_from_a_table_of_release_0_14_replays():
+    old = SAMPLES / "0.14.0" / "bundled"
+    assert replay(old / "a.no_loss.jsonl", f"{old}/model.py:a").violation is not None

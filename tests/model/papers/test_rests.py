@@ -52,6 +52,11 @@ CHEATS = {
         scenario(PUBLISH, filters=BOTH, start={"subscriptions": "none"}),
     ),
     "eventually": (SILENT, "eventual-delivery", scenario(SUBSCRIBE, PUBLISH)),
+    "joining late": (
+        SILENT,
+        "delivered",
+        scenario(ATTACH, PUBLISH, when="quiescent", subscribers={"s1": {"filters": ["f2"]}}),
+    ),
     "partition": (SILENT, "delivered", scenario(SUBSCRIBE, CUT, PUBLISH)),
     "forgetting": (
         FORGETFUL,
@@ -88,11 +93,17 @@ def test_a_free_move_of_start_records_a_rest_but_a_race_does_not():
     assert "delivered" not in subscribed.step("publish(p1, e2)").settle().violated
 
 
+MATCHING_BOTH = {"e2": {"from": "p1", "attributes": {"f1": 1, "f2": 1}}}
 EXCUSED = {
     "never connected": (SILENT, "delivered", scenario(CUT, SUBSCRIBE, PUBLISH)),
     "detached at the rest": (SILENT, "delivered", scenario(DETACH, SUBSCRIBE, PUBLISH, ATTACH)),
     "state lost": (REPAIR, "delivered", scenario(SUBSCRIBE, CRASH, PUBLISH, when="quiescent")),
     "partitioned": (REPAIR, "no-phantom", scenario(CUT, UNSUBSCRIBE, PUBLISH, MERGE, filters=BOTH)),
+    "another filter matches": (
+        REPAIR,
+        "no-phantom",
+        scenario(UNSUBSCRIBE, PUBLISH, filters=BOTH, when="quiescent", events=MATCHING_BOTH),
+    ),
 }
 
 

@@ -9,8 +9,9 @@ from hypothesis import settings
 
 from roamcheck.nodes.recording import is_own_tracer
 from support.durations import report_durations
+from support.libraries import mark_library_rows
 from support.outside import find_program
-from support.tables import mark_undrawn_rows
+from support.tables import fail_if_drawn, mark_undrawn_rows
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -71,7 +72,7 @@ def collector_threshold(pytestconfig):
     A run of all rows keeps Python's default, so that finalizers run at more moments.
     """
     thresholds = gc.get_threshold()
-    if pytestconfig.getoption("markexpr"):
+    if pytestconfig.getoption("markexpr") not in ("", "library", "not library"):
         gc.set_threshold(100_000)
     yield
     gc.set_threshold(*thresholds)
@@ -125,6 +126,7 @@ def pytest_collection():
 
 @pytest.hookimpl(tryfirst=True)  # before -m and -k select
 def pytest_collection_modifyitems(items):
+    mark_library_rows(items)
     mark_undrawn_rows(items)
 
 
@@ -132,6 +134,15 @@ def pytest_runtest_setup(item):
     for mark in item.iter_markers("needs"):
         for name in mark.args:
             find_program(name)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item):
+    try:
+        return (yield)
+    except pytest.skip.Exception as skip:
+        fail_if_drawn(item, skip)
+        raise
 
 
 def pytest_terminal_summary(terminalreporter, config):

@@ -1,6 +1,6 @@
 """The adapters of routers and radios fail as the manual says, and only with the stated cause.
 
-PONS is a development dependency. The radios' cases run if their release is there.
+PONS is a development dependency. `make check-libraries` runs the radios' cases.
 """
 
 import re

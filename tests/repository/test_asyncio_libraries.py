@@ -1,6 +1,6 @@
 """The asyncio examples and library models have their documented verdicts.
 
-Some libraries are development dependencies. The other cases run if their release is there.
+Some libraries are development dependencies. `make check-libraries` runs the other cases.
 """
 
 import subprocess

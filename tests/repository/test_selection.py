@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import sys
 from pathlib import Path
 from shutil import which
 
@@ -33,6 +34,56 @@ def test_a_new_row_displaces_at_most_one_row_of_a_sample():
     names = [f"test[{number}]" for number in range(50)]
     for size in range(5, 50):
         assert len({*draw(names[:size], 5, 0)} - {*draw(names[: size + 1], 5, 0)}) <= 1
+
+
+SKIPPING_SAMPLES = """
+import pytest
+from support.tables import sample
+
+SKIPPED = [pytest.param(n, marks=pytest.mark.skipif(True, reason="absent")) for n in range(20)]
+
+@pytest.mark.parametrize("number", sample([*SKIPPED, 20], rows=1))
+def test_marked(number):
+    pass
+
+@pytest.mark.parametrize("number", sample(range(3), rows=1))
+def test_unmarked(number):
+    pytest.skip("absent")
+"""
+
+
+def run_pytest(text, folder, *options, **environment):
+    """Run `text` as a file of tests under this suite's hooks, and return the output."""
+    (folder / "test_rows.py").write_text(text)
+    command = [sys.executable, "-m", "pytest", "-c", ROOT / "pyproject.toml", "-p", "conftest"]
+    command += ["-rA", "--rootdir", folder, "-o", f"pythonpath={ROOT / 'tests'}", *options]
+    done = subprocess.run(
+        [*command, "test_rows.py"], cwd=folder, env=environment, capture_output=True, text=True
+    )
+    return done.stdout
+
+
+def test_a_sample_draws_no_row_that_skips(tmp_path):
+    output = run_pytest(SKIPPING_SAMPLES, tmp_path, "-m", "not slow")
+    assert "PASSED test_rows.py::test_marked[20]" in output
+    assert "FAILED test_rows.py::test_unmarked" in output
+
+
+# The environment has another release of redis.
+LIBRARY_ROW = """
+import pytest
+from support.libraries import require
+
+@pytest.mark.parametrize("release", ["redis==8.2.1"])
+def test_finding(release):
+    require(release)
+"""
+
+
+@pytest.mark.parametrize(("libraries", "outcome"), [("required", "1 failed"), ("", "1 skipped")])
+def test_a_missing_library_fails_its_row_only_where_it_is_required(tmp_path, libraries, outcome):
+    output = run_pytest(LIBRARY_ROW, tmp_path, "-m", "library", ROAMCHECK_LIBRARIES=libraries)
+    assert outcome in output
 
 
 def run_with_only(tools, command, folder, skip):

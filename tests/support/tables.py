@@ -3,6 +3,8 @@
 from collections import defaultdict
 from hashlib import sha256
 
+import pytest
+
 
 class SampledTable(list):
     def __init__(self, cases, rows, seed):
@@ -16,6 +18,8 @@ def sample(cases, rows=3, seed=0):
 
     If the test has other parameters too, the rows are drawn from all their combinations. Another
     `seed` draws other rows. Never sample properties, protocols or rules: each guards a verdict.
+
+    A row that cannot run here must say so with `skipif`, so that another row is drawn instead.
     """
     return SampledTable(cases, rows, seed)
 
@@ -34,11 +38,22 @@ def mark_undrawn_rows(items):
         table = sampled_table_of(rows[0])
         if table is None:
             continue
-        names = [row.name for row in rows if not row.get_closest_marker("slow")]
+        names = [row.name for row in rows if can_be_drawn(row)]
         drawn = draw(names, table.rows, table.seed)
         for row in rows:
             if row.name not in drawn:
                 row.add_marker("slow")
+
+
+def can_be_drawn(row):
+    is_skipped = any(mark.args[0] for mark in row.iter_markers("skipif"))
+    return not is_skipped and not row.get_closest_marker("slow")
+
+
+def fail_if_drawn(row, skip):
+    """Fail a sampled row of CI that has skipped itself, since its sample may then test nothing."""
+    if row.config.getoption("markexpr") == "not slow" and sampled_table_of(row) is not None:
+        pytest.fail(f"a sampled row must run, or be marked with `skipif`: {skip.msg}")
 
 
 def sampled_table_of(item):

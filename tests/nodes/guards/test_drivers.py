@@ -203,6 +203,12 @@ SENDS = {
 }
 
 
+def row_needing(package, value):
+    """Return a row that a sample draws only if the package is installed."""
+    is_missing = find_spec(package) is None
+    return pytest.param(value, marks=pytest.mark.skipif(is_missing, reason=f"needs {package}"))
+
+
 @pytest.fixture
 def listener():
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -236,7 +242,9 @@ def run(tmp_path, listener):
     return check
 
 
-@pytest.mark.parametrize("name", sample(DIALS, rows=3, seed=1))
+@pytest.mark.parametrize(
+    "name", sample([row_needing(DIALS[name][0], name) for name in DIALS], rows=3, seed=1)
+)
 def test_a_driver_is_refused_with_a_stub_that_works(run, listener, name):
     *model, function = DIALS[name]
     code, output = run(*model)
@@ -259,7 +267,7 @@ def test_any_c_code_is_refused_before_it_dials(run, listener, name):
 @pytest.mark.parametrize(
     "kind", sample(["class", "frozen", "property", "deviation"], rows=3, seed=1)
 )
-@pytest.mark.parametrize("name", ["ctypes", "psycopg"])
+@pytest.mark.parametrize("name", ["ctypes", row_needing("psycopg", "psycopg")])
 def test_c_code_is_refused_wherever_it_runs(run, listener, name, kind):
     code, output = run(*(DIALS | OTHER_DIALS)[name][:3], kind=kind)
     assert (code, "would use a real socket" in output) == (2, True), output
@@ -327,21 +335,17 @@ def test_a_harmless_call_really_dials(run, listener, package, setup, call, name)
     assert is_dialled(listener)
 
 
+LOCAL_CALLS = [
+    ("ctypes", f"{C_SOCKET}; A, B = socket.socketpair()", "LIBC.send(A.fileno(), b'', 0, 0)"),
+    ("psycopg", "from psycopg import sql", "sql.Identifier('a').as_string()"),
+    ("confluent_kafka", "import confluent_kafka as k", "k.TopicPartition('a', 1)"),
+    ("grpc", "import grpc", "grpc.RpcError(grpc.StatusCode.OK)"),
+]
+
+
 @pytest.mark.parametrize(
     "model",
-    sample(
-        [
-            (
-                "ctypes",
-                f"{C_SOCKET}; A, B = socket.socketpair()",
-                "LIBC.send(A.fileno(), b'', 0, 0)",
-            ),
-            ("psycopg", "from psycopg import sql", "sql.Identifier('a').as_string()"),
-            ("confluent_kafka", "import confluent_kafka as k", "k.TopicPartition('a', 1)"),
-            ("grpc", "import grpc", "grpc.RpcError(grpc.StatusCode.OK)"),
-        ],
-        rows=3,
-    ),
+    sample([row_needing(model[0], model) for model in LOCAL_CALLS], rows=3),
     ids=lambda model: model[0],
 )
 def test_what_stays_in_the_process_is_not_refused(run, model):

@@ -1,4 +1,4 @@
-"""Measure the steps per CPU second of hunts, against those of `routing` without further keywords.
+"""Measure the steps per CPU second of hunts of Babel, beside those of a simulation in SimPy.
 
 Each figure is the median of whole commands, in alternating runs.
 """
@@ -16,20 +16,8 @@ from harness import ROAMCHECK, ROOT, run_timed, warm_up
 ROUNDS = 3
 HUNT = (*ROAMCHECK, "hunt", "--workers", "1", "--json", "-")
 EXAMPLES = ROOT / "examples" / "classes"
-ROUTING = (f"{ROOT}/benchmarks/models/routing_with.py:routing_with", "--nodes=16", "--examples=40")
-HUNTS = {
-    "`routing`, 16 nodes": ROUTING,
-    "with `capacity=1000`": (*ROUTING, "--set=capacity=1000"),
-    'with `transport="tcp"`': (*ROUTING, "--set=transport=tcp"),
-}
 BABEL_SEEDS = {8: 60, 32: 12, 320: 1}  # by the number of nodes
 SIMULATIONS = {"SimPy, bare": (), "SimPy, checking": ("--checking",)}
-
-
-def speed(arguments: tuple[str, ...]) -> float:
-    command = [*HUNT, *arguments]
-    run = run_timed(command, env={"PYTHONPATH": str(ROOT / "examples")})
-    return float(json.loads(run.output)["steps"] / run.cpu)
 
 
 def beside_simpy(nodes: int, seeds: int) -> list[str]:
@@ -51,19 +39,6 @@ def beside_simpy(nodes: int, seeds: int) -> list[str]:
     return cells
 
 
-def print_keywords() -> None:
-    rounds = [[*map(speed, HUNTS.values())] for _ in range(ROUNDS)]
-    rows = [
-        [
-            name,
-            f"{median(speeds[number] for speeds in rounds):,.0f}",
-            f"{median(speeds[number] / speeds[0] for speeds in rounds):.2f}",
-        ]
-        for number, name in enumerate(HUNTS)
-    ]
-    print(f"\nHunts of a network\n\n{table(('hunt', 'steps per CPU second', 'ratio'), rows, 1)}")
-
-
 def print_babel(sizes: list[int]) -> None:
     columns = [beside_simpy(nodes, BABEL_SEEDS[nodes]) for nodes in sizes]
     rows = [[*row] for row in zip(["roamcheck", *SIMULATIONS], *columns, strict=True)]
@@ -73,12 +48,10 @@ def print_babel(sizes: list[int]) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument(
-        "--simpy", nargs="+", type=int, choices=BABEL_SEEDS, help="only Babel, with so many nodes"
+        "--simpy", nargs="+", type=int, choices=BABEL_SEEDS, help="the numbers of nodes"
     )
     sizes = parser.parse_args().simpy
     warm_up()
-    if not sizes:
-        print_keywords()
     print_babel(sizes or [*BABEL_SEEDS])
 
 

@@ -522,7 +522,7 @@ def test_a_property_that_restarts_the_search_does_so_before_the_first_loss(monke
     def is_done(net):
         return not vars(net.nodes["s0"])["left"]
 
-    network = load(EXAMPLE.parents[1] / "benchmarks" / "models" / "transfers.py").network
+    network = load(Path(__file__).with_name("transfers.py")).network
     solve(replace(network, eventually_always=[is_done]))
     assert [each.layer > 0 for each in searches] == [False, True]
 

@@ -16,12 +16,11 @@ MODELS = sorted(
     str(path.relative_to(ROOT))
     for pattern in ("examples/*.*", "examples/classes/*.py", "benchmarks/models/*.py")
     for path in ROOT.glob(pattern)
-    # `routing_with` only wraps an example, and `ranked` is the source of the prover's mutants.
-    if not path.name.startswith(("test_", "__", "routing_with", "ranked"))
-    and path.suffix != ".ipynb"
+    # `ranked` is the source of the prover's mutants.
+    if not path.name.startswith(("test_", "__", "ranked")) and path.suffix != ".ipynb"
 )
 # To tell why a search has stopped takes long sample runs of these, which the audit does not need.
-SLOW_TO_DIAGNOSE = ("http2", "job_queue", "outbox", "upload", "websocket_close")
+SLOW_TO_DIAGNOSE = ("http2", "upload", "websocket_close")
 GENERATORS = {
     "plain": random_networks.random_network,
     "symmetric": symmetric_networks.random_network,

@@ -52,12 +52,12 @@ WALL_SECONDS = 120  # after which a mutant that waits for ever counts as killed
 
 # The files to mutate, and the cheap tests about them. Both may use braces, as in a shell.
 TARGETS = {
-    "checker/sweeps/{report/delivery,report/verdict,runners/tasks}.py"
+    "checker/sweeps/{report/summaries/delivery,report/summaries/verdict,runners/tasks}.py"
     " checker/sweeps/plans/hunts/{results,verdict,delivery}.py": """
         checker/sweeps/plans/test_{delivery,hunt_sweeps,workloads}.py
-        checker/sweeps/report/test_{hunt_report,strict_hunts,sweep_endings,verdict}.py
+        checker/sweeps/report/{test_hunt_report,wording/test_sweep_endings,engines/test_sums}.py
         checker/sweeps/{plans/test_hunt_tallies,runners/test_tasks}.py
-        checker/sweeps/report/test_{gathered_verdicts,shares,sums}.py
+        checker/sweeps/report/summaries/test_{gathered_verdicts,shares,strict_hunts,verdict}.py
         checker/sweeps/runners/test_many_seeds.py
     """,
     "checker/papers/hunts/{monitor,network,confirmation,bursts,shrinking,delivery}.py": """

@@ -15,7 +15,7 @@ PRELOADED_MODULES = (
     "pyspark.worker",
     "pyspark.sql.conversion",
     "pyspark.sql.pandas.serializers",
-    "roamcheck.checker.distributed_search.shipping",
+    "roamcheck.checker.shipping",
     "roamcheck.checker.sweeps.plans.networks",
     "roamcheck.checker.sweeps.runners.pipeline",
     "roamcheck.checker.distributed_search.tasks",

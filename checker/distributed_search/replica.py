@@ -21,6 +21,7 @@ from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system import ModelBuilder, System, Uses, json_digest
 from roamcheck.checker.engines.context import NO_CONTEXT, SearchContext
+from roamcheck.checker.shipping import ship_system
 from roamcheck.checker.verdicts import vacuity
 from roamcheck.model.interface import Model
 from roamcheck.model.network import Network
@@ -28,7 +29,6 @@ from roamcheck.nodes.objects.forms import digest
 from roamcheck.nodes.values.identity import canonical
 
 from .codec import ValueCodec
-from .shipping import ship_system
 from .snapshots import SnapshotCodec
 
 ModelFactory = Callable[[], Model | System]

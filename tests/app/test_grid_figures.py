@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from roamcheck.app.pages import curves, exhibits, grid_figures
-from roamcheck.checker.sweeps.report import delivery_wording as wording
-from roamcheck.checker.sweeps.report.kinds import DeliverySummary, HuntSummary
+from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary, HuntSummary
+from roamcheck.checker.sweeps.report.wording import delivery as wording
 from support.commands import roamcheck
 
 pytest.importorskip("matplotlib")

@@ -1,6 +1,6 @@
-"""Render the violations that a sweep (a batch of checks) found, for its HTML report.
+"""Render the violations that a sweep found, for its HTML report.
 
-Similar violations form one *cause*, shown with its shortest trace and the pseudocode that it runs.
+Each cause is shown with its shortest trace and the pseudocode that it runs.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ from roamcheck.checker.papers.coverage.line_tags import (
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.storage.files import write_text
 from roamcheck.checker.support.text import format_ranges, plural
-from roamcheck.checker.sweeps.report import overview
-from roamcheck.checker.sweeps.report.overview import Row
 from roamcheck.checker.sweeps.report.summary import trace_name
+from roamcheck.checker.sweeps.report.wording import overview
+from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.spec.messages import describe as describe_message
 from roamcheck.spec.properties import PROPERTIES

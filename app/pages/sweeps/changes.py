@@ -11,8 +11,8 @@ from collections.abc import Sequence
 
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.report.changes import Entry
-from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.report.wording.changes import Entry
+from roamcheck.checker.sweeps.report.wording.overview import Row
 
 from .causes import Traces, replay_hint
 

@@ -11,7 +11,7 @@ from roamcheck.checker.papers.hunts import cost_wording
 from roamcheck.checker.papers.hunts.cost_wording import CostRow, Record
 from roamcheck.checker.papers.hunts.costs import UNITS
 from roamcheck.checker.support.html import escape
-from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.report.wording.overview import Row
 
 from .page import note
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.report.kinds import Summary
+from roamcheck.checker.sweeps.report.summaries.kinds import Summary
 
 MAX_NAMED = 3  # the most models to name; more would not fit in a two-line heading
 

@@ -1,6 +1,6 @@
 """Render the HTML report of a hunt: many random runs of a protocol, one for each seed.
 
-Similar failures form one *cause*. The page draws each cause, and plots when each was found.
+The page draws each cause, and plots when each was found.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from roamcheck.app.pages.probability_plot import LogAxis, coordinates
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
-from roamcheck.checker.sweeps.report import hunt_overview
-from roamcheck.checker.sweeps.report.hunt_comparison import ANY
-from roamcheck.checker.sweeps.report.hunt_grid import pooled
-from roamcheck.checker.sweeps.report.hunt_overview import (
+from roamcheck.checker.sweeps.report.summaries.hunt_grid import pooled
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.summaries.rates import ANY
+from roamcheck.checker.sweeps.report.wording import hunt_overview
+from roamcheck.checker.sweeps.report.wording.hunt_overview import (
     CauseGroup,
     Discoveries,
     Outcome,
     failure_table,
     size_table,
 )
-from roamcheck.checker.sweeps.report.kinds import HuntSummary
-from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.spec.readings import READINGS
 
 from .causes import MAX_DRAWN_CAUSES, Traces, failure_text

@@ -17,16 +17,16 @@ from roamcheck.checker.papers.coverage.line_tags import describe, parse_citation
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.plans.assumptions import in_words
-from roamcheck.checker.sweeps.report import changes, overview, probabilities
-from roamcheck.checker.sweeps.report.kinds import (
+from roamcheck.checker.sweeps.report.engines.tables import MAX_ERRORS
+from roamcheck.checker.sweeps.report.summaries.kinds import (
     CheckSummary,
     ParameterSummary,
     ProbabilitySummary,
     ScenarioSummary,
     Summary,
 )
-from roamcheck.checker.sweeps.report.overview import Counts
-from roamcheck.checker.sweeps.report.tables import MAX_ERRORS
+from roamcheck.checker.sweeps.report.wording import changes, overview, probabilities
+from roamcheck.checker.sweeps.report.wording.overview import Counts
 from roamcheck.spec.properties import PROPERTIES, failure_label
 
 from .causes import Traces, render_causes

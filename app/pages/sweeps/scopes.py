@@ -1,4 +1,4 @@
-"""Render the HTML report on exhaustive checks of *scopes*: all networks of one small size."""
+"""Render the HTML report on exhaustive checks of scopes."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.report import scopes
-from roamcheck.checker.sweeps.report.kinds import ScopeSummary
-from roamcheck.checker.sweeps.report.overview import Row
+from roamcheck.checker.sweeps.report.summaries import scopes
+from roamcheck.checker.sweeps.report.summaries.kinds import ScopeSummary
+from roamcheck.checker.sweeps.report.wording.overview import Row
 
 from .causes import Traces
 from .headline import sweep_headline

@@ -24,9 +24,9 @@ from roamcheck.checker.support.storage.files import write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.hunts.results import tally
-from roamcheck.checker.sweeps.report.changes import description
-from roamcheck.checker.sweeps.report.delivery import summarize_delivery, with_floor
-from roamcheck.checker.sweeps.report.limits import READINGS
+from roamcheck.checker.sweeps.report.summaries.delivery import summarize_delivery, with_floor
+from roamcheck.checker.sweeps.report.wording.changes import description
+from roamcheck.checker.sweeps.report.wording.limits import READINGS
 from roamcheck.checker.sweeps.schema import ViolationEntry
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.model.papers.scenario import to_toml

@@ -15,7 +15,6 @@ from roamcheck import __version__
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import unchecked_lines
-from roamcheck.checker.distributed_search.shipping import ShippedTarget, ship
 from roamcheck.checker.hunts.networks.system import require_python_model
 from roamcheck.checker.loader import Target
 from roamcheck.checker.scopes.networks.check import check_graph_scopes
@@ -24,6 +23,7 @@ from roamcheck.checker.scopes.networks.system import (
     GraphScopesSystem,
     load_graph_scopes,
 )
+from roamcheck.checker.shipping import ShippedTarget, ship
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.names import name_inputs

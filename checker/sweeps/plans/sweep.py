@@ -19,9 +19,9 @@ from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobFunction, JobList, signature
 from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback, in_turns, run_batches
-from roamcheck.checker.sweeps.runners.stop_files import CONFIRM_UNTIL, EXPORT_UNTIL
 from roamcheck.checker.sweeps.seeds import seed_ranges
 from roamcheck.checker.sweeps.stores.seed_record import HYPOTHESIS, SEEDS, seed_record
+from roamcheck.checker.sweeps.stores.stop_files import CONFIRM_UNTIL, EXPORT_UNTIL
 from roamcheck.checker.sweeps.stores.store import HUNT as HUNT
 from roamcheck.checker.sweeps.stores.store import LOG, PLANNED, Store
 from roamcheck.nodes.errors import RoamcheckError

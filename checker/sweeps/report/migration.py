@@ -49,7 +49,7 @@ from roamcheck.model.papers.scenario import WORLDS, Assumptions
 from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.model.support import formats
 
-from .overview import SETTINGS
+from .wording.overview import SETTINGS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -13,7 +13,7 @@ from roamcheck.checker.core.system import Uses
 from roamcheck.checker.engines.compiled.storage.manifest import MANIFEST, read_checkpoint
 from roamcheck.checker.papers.variants.starter import starter
 from roamcheck.checker.papers.variants.variant import load_variant
-from roamcheck.checker.sweeps.report.verdict import judge_sweep
+from roamcheck.checker.sweeps.report.summaries.verdict import judge_sweep
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.limits.reading import read_limits

@@ -13,9 +13,9 @@ import pytest
 
 import roamcheck
 from roamcheck import ModelError, UsageError, variant
-from roamcheck.checker.distributed_search.shipping import ship
 from roamcheck.checker.papers.variants.starter import starter, starter_base
 from roamcheck.checker.papers.variants.variant import load_variant
+from roamcheck.checker.shipping import ship
 from roamcheck.spec.algorithms import alg3_mobile_brokers, alg6_bmig, alg7_consistency
 from roamcheck.spec.algorithms.alg6_bmig import on_bmig
 from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS, behaviour

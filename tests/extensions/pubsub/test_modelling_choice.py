@@ -5,7 +5,7 @@ import json
 import pytest
 
 from roamcheck import check, pubsub, replay, variant
-from roamcheck.checker.sweeps.report.matrix import ConfigurationTotals, cell_of
+from roamcheck.checker.sweeps.report.summaries.matrix import ConfigurationTotals, cell_of
 from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
 from roamcheck.spec.algorithms import returns
 from roamcheck.spec.rules import Reaction

@@ -13,8 +13,8 @@ from roamcheck.checker.counterexamples.wording.closing import outcome_lines
 from roamcheck.checker.questions.sweeps import NO_VERDICT
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.storage.files import write_text
-from roamcheck.checker.sweeps.report import delivery_wording as wording
-from roamcheck.checker.sweeps.report.kinds import DeliverySummary
+from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
+from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.gate import Gate

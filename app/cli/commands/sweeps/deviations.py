@@ -21,11 +21,11 @@ from roamcheck.checker.support.forks import WorkerDied
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import parse_object
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.report.endings import required_failures, sweep_ending
-from roamcheck.checker.sweeps.report.kinds import DeviationSummary
-from roamcheck.checker.sweeps.report.limits import merged, stored_facts
-from roamcheck.checker.sweeps.report.places import local_target, source_folders
-from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.report.summaries.kinds import DeviationSummary
+from roamcheck.checker.sweeps.report.summaries.places import local_target, source_folders
+from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
+from roamcheck.checker.sweeps.report.wording.endings import required_failures, sweep_ending
+from roamcheck.checker.sweeps.report.wording.limits import merged, stored_facts
 from roamcheck.checker.sweeps.runners.answers import ANSWERS, stored_conclusion
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.schema import shown_warnings

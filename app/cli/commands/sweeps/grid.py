@@ -11,8 +11,9 @@ from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from roamcheck.checker.sweeps.plans.results import json_results
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
-from roamcheck.checker.sweeps.report import matrix, probabilities
-from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.report.summaries import matrix
+from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
+from roamcheck.checker.sweeps.report.wording import probabilities
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import NOT_STRICT

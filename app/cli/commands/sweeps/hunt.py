@@ -22,9 +22,9 @@ from roamcheck.checker.sweeps.plans.hunts.results import (
 from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
-from roamcheck.checker.sweeps.report.endings import sweep_ending
-from roamcheck.checker.sweeps.report.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.summary import hunt_summary
+from roamcheck.checker.sweeps.report.wording.endings import sweep_ending
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.store import Store

@@ -15,11 +15,11 @@ from roamcheck.checker.counterexamples.wording.closing import (
 from roamcheck.checker.support.facts import as_fact
 from roamcheck.checker.support.text import escape_controls, wrap_words
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
-from roamcheck.checker.sweeps.report.hunt_comparison import ANY
-from roamcheck.checker.sweeps.report.hunt_endings import CUT_SHORT
-from roamcheck.checker.sweeps.report.hunt_overview import UNTESTED, Table
-from roamcheck.checker.sweeps.report.hunt_rates import WITH_MOVE, rate_table
-from roamcheck.checker.sweeps.report.kinds import HuntSummary, Summary
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary, Summary
+from roamcheck.checker.sweeps.report.summaries.rates import ANY
+from roamcheck.checker.sweeps.report.wording.hunt_endings import CUT_SHORT
+from roamcheck.checker.sweeps.report.wording.hunt_overview import UNTESTED, Table
+from roamcheck.checker.sweeps.report.wording.hunt_rates import WITH_MOVE, rate_table
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.spec.properties import failure_name
 

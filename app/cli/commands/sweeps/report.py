@@ -33,7 +33,7 @@ from roamcheck.checker.support.interrupts import defer_interrupts
 from roamcheck.checker.support.storage.files import exists, require_writable_file, write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import with_shown_names
-from roamcheck.checker.sweeps.report.kinds import (
+from roamcheck.checker.sweeps.report.summaries.kinds import (
     CheckSummary,
     DeliverySummary,
     DeviationSummary,
@@ -55,8 +55,8 @@ from roamcheck.spec.properties import FAILURES
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
-    from roamcheck.checker.sweeps.report.overview import Row
-    from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+    from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
+    from roamcheck.checker.sweeps.report.wording.overview import Row
 
 REMOTE_TRACES = "roamcheck-traces"  # the default --traces of a sweep stored on a cluster
 SESSION_DEFAULTS = {
@@ -201,8 +201,8 @@ def conclude(ending: Ending, code: ExitCode, lines: report.JsonLines) -> NoRetur
 
 def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVerdict) -> Ending:
     """Return the final summary: the verdict, the written files and the commands to run next."""
-    from roamcheck.checker.sweeps.report.endings import sweep_ending
-    from roamcheck.checker.sweeps.report.overview import replay_command
+    from roamcheck.checker.sweeps.report.wording.endings import sweep_ending
+    from roamcheck.checker.sweeps.report.wording.overview import replay_command
 
     ending = sweep_ending(verdict, summary)
     if isinstance(summary, CheckSummary):
@@ -227,9 +227,9 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
 
 def worst_example(summary: Summary) -> Row | None:
     """Return the violation to show first. Those caused by the user's changes are preferred."""
-    from roamcheck.checker.sweeps.report.hunt_grid import pooled
-    from roamcheck.checker.sweeps.report.hunt_overview import is_added, worst_causes
-    from roamcheck.checker.sweeps.report.overview import is_required
+    from roamcheck.checker.sweeps.report.summaries.hunt_grid import pooled
+    from roamcheck.checker.sweeps.report.wording.hunt_overview import is_added, worst_causes
+    from roamcheck.checker.sweeps.report.wording.overview import is_required
 
     rows: Sequence[Row]
     match summary:
@@ -247,8 +247,8 @@ def worst_example(summary: Summary) -> Row | None:
 
 
 def example_text(summary: Summary, row: Row) -> str:
-    from roamcheck.checker.sweeps.report.hunt_overview import is_added
-    from roamcheck.checker.sweeps.report.overview import combination_name, scenario_failure
+    from roamcheck.checker.sweeps.report.wording.hunt_overview import is_added
+    from roamcheck.checker.sweeps.report.wording.overview import combination_name, scenario_failure
 
     if isinstance(summary, ScenarioSummary):
         return scenario_failure(row)
@@ -304,14 +304,14 @@ def run_queries(
     """
     from roamcheck.checker.cluster.session import spark_session
     from roamcheck.checker.sweeps.plans.provenance import require_own_rows
-    from roamcheck.checker.sweeps.report.hunt_overview import WarningOutcome
     from roamcheck.checker.sweeps.report.migration import (
         open_sweep,
         reporting_damage,
         sweep_manifest,
     )
+    from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict, judge_sweep
     from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
-    from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep
+    from roamcheck.checker.sweeps.report.wording.hunt_overview import WarningOutcome
     from roamcheck.checker.sweeps.stores.local_store import LocalStore
     from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
 
@@ -340,7 +340,9 @@ def run_queries(
             with reporting_damage(store.location):
                 require_own_rows(store, manifest)
                 if manifest["kind"] == DELIVERY:
-                    from roamcheck.checker.sweeps.report.delivery import summarize_delivery
+                    from roamcheck.checker.sweeps.report.summaries.delivery import (
+                        summarize_delivery,
+                    )
 
                     return summarize_delivery(store, manifest["asked"]), None
             if manifest["kind"] == DEVIATIONS:

@@ -8,8 +8,8 @@ from typing import Any
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
-from roamcheck.checker.sweeps.report import scopes
-from roamcheck.checker.sweeps.report.verdict import SweepVerdict
+from roamcheck.checker.sweeps.report.summaries import scopes
+from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.store import Store
 

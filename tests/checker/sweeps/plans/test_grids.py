@@ -26,7 +26,7 @@ from roamcheck.checker.sweeps.plans.hunts.bases import (
     base_number,
     original_number,
 )
-from roamcheck.checker.sweeps.report import delivery
+from roamcheck.checker.sweeps.report.summaries import delivery
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from roamcheck.spec.readings import Readings
 from support.commands import roamcheck

@@ -11,7 +11,7 @@ from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
 from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.checker.sweeps.plans import networks
 from roamcheck.checker.sweeps.plans.several import titles_of
-from roamcheck.checker.sweeps.report.matrix import ConfigurationTotals
+from roamcheck.checker.sweeps.report.summaries.matrix import ConfigurationTotals
 from support.commands import roamcheck
 
 RIVALS = Path(__file__).parents[4] / "examples" / "rivals"

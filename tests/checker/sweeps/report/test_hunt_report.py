@@ -10,8 +10,8 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 import pytest
 
-from roamcheck.checker.sweeps.report import hunt_overview
-from roamcheck.checker.sweeps.report.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.wording import hunt_overview
 from support.commands import roamcheck
 from support.endings import closing
 from support.reports import FIRST_SEED, SEEDS, report_json, small_hunt

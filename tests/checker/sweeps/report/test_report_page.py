@@ -13,9 +13,9 @@ from roamcheck.app.pages.figures import plot_verdicts
 from roamcheck.app.pages.sweeps import causes as sweep_causes
 from roamcheck.app.pages.sweeps import changes as sweep_changes
 from roamcheck.checker.sweeps.plans.rows import error_columns
-from roamcheck.checker.sweeps.report.kinds import ScenarioSummary
-from roamcheck.checker.sweeps.report.overview import Counts, heat_map
+from roamcheck.checker.sweeps.report.summaries.kinds import ScenarioSummary
 from roamcheck.checker.sweeps.report.summary import trace_name
+from roamcheck.checker.sweeps.report.wording.overview import Counts, heat_map
 from roamcheck.checker.sweeps.stores.parquet import to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from roamcheck.checker.verdicts.exit_code import ExitCode

@@ -10,7 +10,7 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.sweeps.jobs import Batch, Job, SharesSetup, run_job
 from roamcheck.checker.sweeps.plans.hunts import plan
 from roamcheck.checker.sweeps.plans.hunts.worker import HuntWorker
-from roamcheck.checker.sweeps.report.sql import select, temporary_database
+from roamcheck.checker.sweeps.report.engines.sql import select, temporary_database
 from roamcheck.checker.sweeps.runners import isolation
 from roamcheck.checker.sweeps.runners.tasks import Task, run_task
 from roamcheck.checker.sweeps.schema import BOOKKEEPING

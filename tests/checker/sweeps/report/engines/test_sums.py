@@ -8,7 +8,8 @@ from statistics import median
 import pytest
 
 from roamcheck.checker.sweeps.plans.hunts import results
-from roamcheck.checker.sweeps.report import batches, delivery, on_arrow
+from roamcheck.checker.sweeps.report.engines import batches, on_arrow
+from roamcheck.checker.sweeps.report.summaries import delivery
 from roamcheck.checker.sweeps.runners import tasks
 from roamcheck.checker.sweeps.runners.answers import CONCLUSION
 from roamcheck.checker.sweeps.stores.parquet import read_rows

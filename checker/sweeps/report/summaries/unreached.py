@@ -9,11 +9,10 @@ from os.path import basename
 
 import pyarrow as pa
 
+from roamcheck.checker.sweeps.report.migration import reporting_damage
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.warning_codes import Code
-
-from .migration import reporting_damage
 
 
 def unreached_code(store: Store, protocols: Collection[str]) -> dict[str, list[Unreached]]:

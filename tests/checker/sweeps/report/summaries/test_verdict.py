@@ -9,7 +9,11 @@ from roamcheck import sweep
 from roamcheck.app.sweeping import require_pass
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
-from roamcheck.checker.sweeps.report.verdict import SweepVerdict, judge_sweep, look_for_violation
+from roamcheck.checker.sweeps.report.summaries.verdict import (
+    SweepVerdict,
+    judge_sweep,
+    look_for_violation,
+)
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.storage import RemoteStore
 from roamcheck.checker.verdicts.gate import Gate

@@ -28,12 +28,16 @@ from roamcheck.checker.papers.presenter.labels import changes_sentence
 from roamcheck.checker.support.facts import listing
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.support.windows import IS_WINDOWS
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.summaries.rates import (
+    property_sentences,
+    rate_phrase,
+    seeds_by_property,
+)
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.spec.properties import failure_label
 
-from .hunt_comparison import property_sentences, rate_phrase, seeds_by_property
-from .kinds import HuntSummary
 from .limits import assumptions, some_of
 from .overview import Row, replay_command, variant_options
 

@@ -18,13 +18,13 @@ from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.delivery import sizes_text
 from roamcheck.checker.sweeps.plans.hunts.workloads import SIZE_AXES, varied, workload_words
+from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.worlds import WORLDS
 from roamcheck.spec.readings import REPAIRED
 
-from .kinds import DeliverySummary
 from .limits import assumptions, merged
 
 # Maps each column that counts messages to its key in a cell.

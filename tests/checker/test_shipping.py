@@ -12,7 +12,7 @@ import pytest
 import roamcheck
 from roamcheck.checker.cluster import bundle
 from roamcheck.checker.cluster.failures import translate_spark_error
-from roamcheck.checker.distributed_search.shipping import ShippingError, ship, ship_system
+from roamcheck.checker.shipping import ShippingError, ship, ship_system
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
 from support.tables import sample
@@ -260,7 +260,7 @@ def test_digest_ignores_what_python_caches_on_classes_and_modules(use):
 
 def test_digest_of_a_function_is_the_same_in_every_process():
     script = MODEL.format(top="STEP = 7", handler="") + (
-        "from roamcheck.checker.distributed_search.shipping import ship\n"
+        "from roamcheck.checker.shipping import ship\n"
         "import roamcheck\n"
         "print(ship(counter).digest)\n"
         "roamcheck.check(counter)\n"

@@ -17,13 +17,17 @@ from typing import Any
 from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.support.text import plural, shell_command
+from roamcheck.checker.sweeps.report.summaries.kinds import (
+    CheckSummary,
+    ParameterSummary,
+    ProbabilitySummary,
+)
 from roamcheck.checker.sweeps.schema import fails_only_strict
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.spec.properties import FAILURES, PROPERTIES
 
 from . import probabilities
-from .kinds import CheckSummary, ParameterSummary, ProbabilitySummary
 
 Row = Mapping[str, Any]
 Group = tuple[str, ...]  # the phrases that name some configurations, such as ("modular", "n=2")

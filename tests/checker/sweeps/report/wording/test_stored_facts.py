@@ -10,8 +10,8 @@ from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.support.facts import Fact, listing
 from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
-from roamcheck.checker.sweeps.report.kinds import HuntSummary
-from roamcheck.checker.sweeps.report.limits import merged, stored_facts
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.wording.limits import merged, stored_facts
 
 
 class Quiet(Node):

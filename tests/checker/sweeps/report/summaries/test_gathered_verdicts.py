@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from roamcheck.checker.sweeps.report.verdict import (
+from roamcheck.checker.sweeps.report.summaries.verdict import (
     Configuration,
     SweepVerdict,
     by_number,

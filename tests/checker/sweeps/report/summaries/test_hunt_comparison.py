@@ -8,8 +8,8 @@ import pytest
 from roamcheck.app.pages.sweeps.topology import panel, place
 from roamcheck.app.pages.view import Topology
 from roamcheck.checker.sweeps.plans.hunts.bases import SETTINGS, base_number
-from roamcheck.checker.sweeps.report.hunt_comparison import compare_failures, trend
-from roamcheck.checker.sweeps.report.hunt_overview import cause_groups, verdict_sentences
+from roamcheck.checker.sweeps.report.summaries.rates import compare_failures, trend
+from roamcheck.checker.sweeps.report.wording.hunt_overview import cause_groups, verdict_sentences
 from support.commands import roamcheck
 from support.reports import report_json
 

@@ -12,13 +12,13 @@ from typing import Any, NamedTuple
 from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
+from roamcheck.checker.sweeps.report.engines.tables import TraceKey
+from roamcheck.checker.sweeps.report.summaries.kinds import CheckSummary
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import overview
-from .kinds import CheckSummary
 from .overview import Row
-from .tables import TraceKey
 
 MAX_EXPLAINED = 500  # traces for at most this many broken configurations, and as many fixed
 # The title of each kind of change, the most urgent first.

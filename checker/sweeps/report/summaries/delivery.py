@@ -28,6 +28,13 @@ from roamcheck.checker.papers.hunts.costs import CONFIDENCE, ratio_margin
 from roamcheck.checker.sweeps.plans.hunts.bases import original_number
 from roamcheck.checker.sweeps.plans.hunts.results import SeedError, Tally, tally
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
+from roamcheck.checker.sweeps.report.engines.tables import MAX_ERRORS
+from roamcheck.checker.sweeps.report.wording.delivery import (
+    RELIABLE_PUBLISHER,
+    has_former_rules,
+    kinds_made,
+    sizes_made,
+)
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds, stopped_note
 from roamcheck.checker.sweeps.stores.store import DELIVERY, Store
@@ -35,9 +42,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .delivery_wording import RELIABLE_PUBLISHER, has_former_rules, kinds_made, sizes_made
 from .kinds import DeliverySummary
-from .tables import MAX_ERRORS
 
 Histogram = Counter[tuple[int, int]]  # counts runs by (events, events delivered or gained)
 FEW_RUNS = 10

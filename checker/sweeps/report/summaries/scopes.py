@@ -18,6 +18,7 @@ from roamcheck.checker.papers.hunts.blame import BLAMES
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.scopes import file_stem, finding_files, record_of
+from roamcheck.checker.sweeps.report.wording.hunt_overview import regressions
 from roamcheck.checker.sweeps.schema import (
     JobRow,
     Row,
@@ -29,7 +30,6 @@ from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.model.papers.scenario.parser import parse_scenario
 
-from .hunt_overview import regressions
 from .hunts import NAMES, example_network, recorded_variant_file
 from .kinds import ScopeSummary
 

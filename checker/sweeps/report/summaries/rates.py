@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from math import hypot
 from typing import Any
 
-from .overview import Row, with_rate
+from roamcheck.checker.sweeps.report.wording.overview import Row, with_rate
 
 ANY = "any failure"  # no property has a space in its name
 

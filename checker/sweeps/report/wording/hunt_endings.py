@@ -19,14 +19,14 @@ from roamcheck.checker.support.facts import Fact, as_fact, detail
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
+from roamcheck.checker.sweeps.report.summaries.hunt_grid import cell_numbers, pooled
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.unreached import MAX_SHOWN
 from roamcheck.spec.properties import FAILURES
 
 from . import hunt_overview
-from .hunt_grid import cell_numbers, pooled
-from .kinds import HuntSummary
 from .limits import MAX_NAMED, merged, some_of, stored_facts
 from .overview import Row
 

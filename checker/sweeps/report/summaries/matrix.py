@@ -18,13 +18,12 @@ from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
+from roamcheck.checker.sweeps.report.wording.overview import FAILING, Row
 from roamcheck.checker.sweeps.schema import CHOICE, JobRow, ViolationEntry, stored_warnings
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.nodes.warning_codes import CodedWarning
-
-from .overview import FAILING, Row
 
 COLUMNS = (
     *("number", "network", "place", "params", "world", "seed", "shrunk_seed", "nodes", "error"),

@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from roamcheck.checker.papers.hunts.costs import ratio_margin
-from roamcheck.checker.sweeps.report.delivery import gain, median, share
+from roamcheck.checker.sweeps.report.summaries.delivery import gain, median, share
 
 
 def floor_of(runs):

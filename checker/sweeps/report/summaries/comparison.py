@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from sqlite3 import Connection
 
+from roamcheck.checker.sweeps.report.engines.sql import select
+from roamcheck.checker.sweeps.report.engines.tables import TraceKey
+from roamcheck.checker.sweeps.report.wording.overview import configuration_key, is_required
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
 from . import queries
-from .overview import configuration_key, is_required
-from .sql import select
-from .tables import TraceKey
 
 # The kind of change, by a property's status under the first and the second protocol.
 CHANGES = {

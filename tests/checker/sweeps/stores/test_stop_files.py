@@ -8,10 +8,11 @@ import pytest
 from roamcheck.checker.support import forks, winding_up
 from roamcheck.checker.support.interrupts import THREAD, check_interrupt
 from roamcheck.checker.sweeps.jobs import PROVISIONAL, Batch, Job
-from roamcheck.checker.sweeps.runners import isolation, stop_files
-from roamcheck.checker.sweeps.runners.stop_files import StopFiles
+from roamcheck.checker.sweeps.runners import isolation
 from roamcheck.checker.sweeps.runners.tasks import Task, run_task
 from roamcheck.checker.sweeps.schema import BOOKKEEPING
+from roamcheck.checker.sweeps.stores import stop_files
+from roamcheck.checker.sweeps.stores.stop_files import StopFiles
 
 
 def passes(driver):

@@ -20,6 +20,8 @@ import pyarrow as pa
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS, SweepPlan
+from roamcheck.checker.sweeps.report.migration import reporting_damage, sweep_manifest
+from roamcheck.checker.sweeps.report.wording.overview import FAILING, SETTINGS
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
 from roamcheck.checker.sweeps.schema import JobRow, Row, has_violation, stored_warnings
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
@@ -33,8 +35,6 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.protocols import PROTOCOLS
 
-from .migration import reporting_damage, sweep_manifest
-from .overview import FAILING, SETTINGS
 from .unreached import unreached_code
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ import pytest
 
 from roamcheck.app.pages import exhibits, grid_figures
 from roamcheck.app.pages.sweeps.delivery import render_delivery
-from roamcheck.checker.sweeps.report import delivery_wording as wording
-from roamcheck.checker.sweeps.report.kinds import DeliverySummary
+from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
+from roamcheck.checker.sweeps.report.wording import delivery as wording
 from support.commands import roamcheck
 
 NAME = "=a+$x$_&b"

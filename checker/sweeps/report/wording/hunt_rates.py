@@ -13,13 +13,13 @@ from math import ceil, floor, log10
 from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.papers.enumeration.space import protocol_move
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
+from roamcheck.checker.sweeps.report.summaries.hunt_grid import cell_numbers, distinct_cells
+from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
+from roamcheck.checker.sweeps.report.summaries.rates import ANY, seeds_by_property
 from roamcheck.checker.sweeps.schema import Row
 
-from .delivery_wording import run_counts
-from .hunt_comparison import ANY, seeds_by_property
-from .hunt_grid import cell_numbers, distinct_cells
+from .delivery import run_counts
 from .hunt_overview import UNTESTED_NOTE, Table, untested_rows
-from .kinds import HuntSummary
 
 WITH_MOVE = "runs with the move"
 HIDING = "A run ends at its first failure, which may fill several rows or hide another."

@@ -28,6 +28,9 @@ from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.hunts.bases import base_number
 from roamcheck.checker.sweeps.plans.hunts.results import stored_threshold, tally
+from roamcheck.checker.sweeps.report.engines.sql import load, select, temporary_database
+from roamcheck.checker.sweeps.report.engines.tables import MADE
+from roamcheck.checker.sweeps.report.wording.hunt_overview import result_sentences, size_column
 from roamcheck.checker.sweeps.schema import JobRow, Row, choice_field
 from roamcheck.checker.sweeps.stores.store import HUNT, Store
 from roamcheck.checker.verdicts.gate import warnings_json
@@ -35,12 +38,9 @@ from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import queries
-from .hunt_comparison import compare_failures, failure_rates
 from .hunt_grid import cause_order, pooled
-from .hunt_overview import result_sentences, size_column
 from .kinds import HuntSummary
-from .sql import load, select, temporary_database
-from .tables import MADE
+from .rates import compare_failures, failure_rates
 
 NAMES = ("label", "protocol", "base", "mutant")
 

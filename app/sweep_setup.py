@@ -1,4 +1,4 @@
-"""Check the packages and local folders that a sweep (a batch of checks) or a comparison needs."""
+"""Check the packages and local folders that a sweep or a comparison needs."""
 
 from importlib.util import find_spec
 from pathlib import Path

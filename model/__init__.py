@@ -1,7 +1,7 @@
 """Turn a protocol and its network into a transition system: states, and the steps between them.
 
-The checker, the simulator and the server all execute these steps. The input is a *network*, which a
-user writes in Python, or a *scenario*, a TOML file that runs a published protocol.
+The checker, the simulator and the server all execute these steps. The input is a network or a
+scenario.
 
 * `interface.py` defines the transition system, which is all that a search engine sees.
 * `network.py` is what a user declares, and `worlds.py` has the assumptions about links.

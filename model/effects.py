@@ -2,8 +2,8 @@
 
 A model has one deterministic step per outcome of an action, such as a delivery whose handler makes
 a choice. The engines that cache results treat those steps as a group, so that the action runs once
-per distinct input. An outcome's *effect* is what it writes and appends to the *slots*, the parts of
-the state. A *footprint* lists the slots that a step accesses.
+per distinct input. An outcome's *effect* is what it writes and appends to the slots. A *footprint*
+lists the slots that a step accesses.
 """
 
 from __future__ import annotations

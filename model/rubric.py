@@ -1,8 +1,8 @@
 """Let a model say how to judge it in a table that compares several protocols.
 
 The checker alone lacks the knowledge. For example, passing `in_order` means nothing if only one
-event is sent. The checker also cannot tell which *moves* (actions of the environment) make up a
-client's hand-over. A subclass of `Network` supplies such facts by inheriting from `Rubric`.
+event is sent. The checker also cannot tell which moves make up a client's hand-over. A subclass of
+`Network` supplies such facts by inheriting from `Rubric`.
 """
 
 from __future__ import annotations

@@ -14,4 +14,7 @@ function of its node and input. The subpackages support that:
 * `limits/` finds constants, such as a window size, that random runs should reach.
 
 This package may inspect the interpreter. Of the rest of roamcheck, it imports only `native/`.
+
+A *frozen* node is immutable, and its handlers return the new node. A *property* is a condition that
+the user wants checked.
 """

@@ -1,8 +1,8 @@
 """Define `Node`, the base class of protocol nodes that users write as ordinary mutable classes.
 
-A *handler* is a method that reacts to an event, such as `receive`. It changes `self` and calls
-methods such as `send`. Those methods record their effect in the `Effects` object of the current
-call. The checker, `run` and unit tests each implement `Effects`.
+A handler, such as `receive`, changes `self` and calls methods such as `send`. Those methods record
+their effect in the `Effects` object of the current call. The checker, `run` and unit tests each
+implement `Effects`.
 """
 
 from __future__ import annotations

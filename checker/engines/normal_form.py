@@ -3,9 +3,9 @@
 A search then stores only normal forms. For example, states may differ only in the size of their
 sequence numbers. There are two kinds of rewrite:
 
-* A `Rule` changes single values: a 4 may become a 3, if no *slot* (state variable) holds a 3. Rules
-  test *marks*, which are facts about one value, such as "holds a 3". A search can cache each
-  value's marks and rewrites.
+* A `Rule` changes single values: a 4 may become a 3, if no slot holds a 3. Rules test *marks*,
+  which are facts about one value, such as "holds a 3". A search can cache each value's marks and
+  rewrites.
 * A `Renumbering` then changes all numbers of a state together. It may keep only that two numbers
   are "far apart". After a step brings them closer, they may be near or still far apart. So one step
   can have several successors: `form.all(fire(model, step, state))`.

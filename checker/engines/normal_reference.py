@@ -1,7 +1,7 @@
 """A plain breadth-first search in which states that differ only by renumbering count as one.
 
-Each successor is replaced by its *normal forms*, in which numbers such as counters are rewritten
-canonically. This search defines the results that the compiled `RenumberingSearch` must reproduce.
+Each successor is replaced by its normal forms (`normal_form.py`). This search defines the results
+that the compiled `RenumberingSearch` must reproduce.
 """
 
 from __future__ import annotations

@@ -8,4 +8,8 @@ never prove one.
 * The run takes its steps on a state graph that is built on demand (`lazy_graph.py`), or directly on
   the user's node objects (`live_runs.py`).
 * `sampler.py` enforces the budget and collects counterexamples, and `shrinking.py` shortens them.
+
+A run picks each step with a probability proportional to its *weight*. A *mix* is a list of digits
+that sets the weights of one run, and when its faults happen. *Live objects* are the user's ordinary
+node instances, which handlers change in place.
 """

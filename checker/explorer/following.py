@@ -1,8 +1,8 @@
 """Confirm a random run by taking the same steps again on the checker's state graph.
 
-For speed, the run was first made on *live objects*: ordinary node instances, changed in place. That
-mode does not verify that the handlers are pure, so a failure there may be spurious. The graph
-stores frozen snapshots of the nodes, and does verify purity.
+For speed, the run was first made on live objects. That mode does not verify that the handlers are
+pure, so a failure there may be spurious. The graph stores frozen snapshots of the nodes, and does
+verify purity.
 """
 
 from __future__ import annotations

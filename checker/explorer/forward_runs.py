@@ -1,7 +1,7 @@
 """Define how special nodes, such as asyncio programs, are run in a hunt.
 
-A *hunt* tests a protocol with random runs on many generated networks. Its scheduler handles only
-plain nodes, so the `Runtime` of other nodes supplies a `ForwardRuns` object that makes their runs.
+A hunt's scheduler handles only plain nodes, so the `Runtime` of other nodes supplies a
+`ForwardRuns` object that makes their runs.
 
 That object first makes the *natural run*, in which nothing goes wrong. Later runs add *deviations*,
 such as a late reply or a crash.

@@ -1,9 +1,9 @@
 """Build a model's state graph on demand, as random runs visit its states.
 
 A caller asks for all successors of a state, or for the outcomes of one *action*: a group of steps,
-one for each outcome of a handler call. A state is stored as a *row*, with one value id per *slot*
-(state variable), and steps are cached in `MemoTables`. Counterexamples found on this graph are
-replayed without caches before they are reported.
+one for each outcome of a handler call. A state is stored as a *row*, with one value id per slot,
+and steps are cached in `MemoTables`. Counterexamples found on this graph are replayed without
+caches before they are reported.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Make random runs quickly, by calling handlers directly on the user's node objects.
 
-These are *live objects*, which handlers change in place. A step costs one handler call, or a lookup
-if that call was made before. The alternative, a run on the state graph, also freezes a copy of the
-node in each step.
+On these live objects, a step costs one handler call, or a lookup if that call was made before. The
+alternative, a run on the state graph, also freezes a copy of the node in each step.
 
 But only the graph has the *guards*, which verify that handlers are pure. So a live run that fails
 is *followed*: its steps are taken again on the graph, and only a failure found there is reported. A

@@ -1,8 +1,8 @@
-"""Turn a short list of digits, a *mix*, into the step probabilities of one random run.
+"""Turn a mix into the step probabilities of one random run.
 
-A run picks each step with a probability proportional to its *weight*. The weights may change at
-planned *positions* (step counts), which divide the run into *periods*. A mix can also time the
-faults and the environment's moves. No single choice of weights suits all bugs, so the mixes vary:
+The weights may change at planned *positions* (step counts), which divide the run into *periods*. A
+mix can also time the faults and the environment's moves. No single choice of weights suits all
+bugs, so the mixes vary:
 
 * A bug that needs many ordinary steps is found soonest with equal weights.
 * A bug that needs a slow link is found with a weight for each link.

@@ -1,7 +1,6 @@
 """Two strategies for testing a model with random runs: uniform walks and swarm testing.
 
-A run picks each step with a probability proportional to its *weight*. Neither strategy learns from
-earlier runs.
+Neither strategy learns from earlier runs.
 """
 
 from __future__ import annotations

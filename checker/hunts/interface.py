@@ -1,4 +1,4 @@
-"""Define the interface for testing a protocol with many random runs, which is called a *hunt*.
+"""Define the interface between a hunt and the protocol that it tests.
 
 Hunts of the papers' protocols and of users' networks both implement `SeedHunter`. Searches, Spark
 jobs and reports use only this interface. A hunter *runs* a seed, *shrinks* a failing run, and

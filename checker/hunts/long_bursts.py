@@ -1,9 +1,9 @@
 """Choose which random runs repeat one action about a thousand times, and when they stop.
 
-Real queues often hold about a thousand items, so it takes such a *long burst* to overflow one. A
-long burst costs as much as a hundred usual runs, too much to try every size limit in the user's
-code. Instead, bursts are planned by *pattern*, such as publishing while a peer is away. A burst
-ends early once the nodes' data has stopped growing and all known limits are passed.
+Real queues often hold about a thousand items, so it takes a long burst to overflow one. A long
+burst costs as much as a hundred usual runs, too much to try every size limit in the user's code.
+Instead, bursts are planned by *pattern*, such as publishing while a peer is away. A burst ends
+early once the nodes' data has stopped growing and all known limits are passed.
 """
 
 from __future__ import annotations

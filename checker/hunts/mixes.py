@@ -1,8 +1,7 @@
-"""Turn a seed into the list of random digits that configures one test run.
+"""Turn a seed into the mix of one run.
 
-The list is the run's *mix*. Each digit selects a setting, such as how often links fail. Hypothesis
-draws a few mixes for each block of `BLOCK_SEEDS` consecutive seeds. It sees no result of a run, so
-it learns nothing.
+Hypothesis draws a few mixes for each block of `BLOCK_SEEDS` consecutive seeds. It sees no result of
+a run, so it learns nothing.
 """
 
 from __future__ import annotations

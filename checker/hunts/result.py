@@ -1,7 +1,6 @@
-"""Hold and format the result of a *hunt*, which is a series of random test runs.
+"""Hold and format the result of a hunt.
 
-The result has a verdict for each property, counts of the runs, and *findings*: failing runs that
-were shrunk to small counterexamples.
+The result has a verdict for each property, counts of the runs, and findings.
 """
 
 from __future__ import annotations

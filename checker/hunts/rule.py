@@ -1,4 +1,4 @@
-"""Decide whether a hunt (a series of random test runs) passes, given its totals.
+"""Decide whether a hunt passes, given its totals.
 
 The same rule serves a hunt that has just run and one whose results a Spark sweep has stored.
 """

@@ -1,10 +1,10 @@
-"""Add up what the random runs of a test (a *hunt*) have shown, and choose its warnings.
+"""Add up what the runs of a hunt have shown, and choose its warnings.
 
 Many warnings depend on all runs. For example, a property is "never judged" only if no run could
 have shown it false. So each run reports `RunFacts`, and `HuntTotals` adds them up in any order.
 
-A *sweep*, which runs the seeds on Spark, stores the facts for a later report. The facts include the
-warnings' texts, since that report must not load the model.
+A sweep stores the facts for a later report. The facts include the warnings' texts, since that
+report must not load the model.
 """
 
 from __future__ import annotations

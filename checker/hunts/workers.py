@@ -1,8 +1,7 @@
 """Run the random tests of a hunt in worker processes, with the same result as in one process.
 
-A *hunt* makes one run per seed, and shrinks some failing runs. Workers only compute results in
-advance. The main process still takes the seeds in order, decides what to shrink, and confirms it.
-It drops the results that it never needs.
+Workers only compute results in advance. The main process still takes the seeds in order, decides
+what to shrink, and confirms it. It drops the results that it never needs.
 
 Shrinking takes most of the time if the protocol is faulty. So this module predicts which runs the
 hunt will want shrunk, and shrinks several at once. A wrong prediction costs only time.

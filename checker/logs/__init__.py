@@ -4,4 +4,6 @@ Each log orders only its own node's events. `best_first` looks for an interleavi
 allows, and inserts the steps that no log records, such as message losses. `selection` picks the
 steps to try, and `matching` compares one step with log lines. `validation` checks the properties.
 `violations` decides whether a violation depends on where the unlogged faults were inserted.
+
+A *greedy* search assumes that the order of different nodes' local steps does not matter.
 """

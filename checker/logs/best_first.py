@@ -5,9 +5,8 @@ faults and clock ticks leave no log line, so they may have happened anywhere. Th
 best-first: it continues from the state that has matched the most lines with the fewest faults. So
 it rarely backtracks on valid logs.
 
-A first, *greedy* pass assumes that the order of different nodes' local steps does not matter. That
-can be false with timers, faults or a limit on faults. So if it fails, an *exact* pass drops the
-assumption.
+The first pass is greedy, and so assumes that local steps are independent. That can be false with
+timers, faults or a limit on faults. So if it fails, an *exact* pass drops the assumption.
 """
 
 from __future__ import annotations

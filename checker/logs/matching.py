@@ -3,9 +3,6 @@
 Executing the step gives the line that each participating node would log. The step matches if each
 such line is the next one in that node's log. A log without an `end` event may have been cut off, so
 after its last line its node may take part in any step of other nodes.
-
-A *slot* is one part of the model's state, such as a node or a channel. A *move* is a step of the
-environment, such as a link going down.
 """
 
 from __future__ import annotations

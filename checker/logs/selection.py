@@ -4,8 +4,8 @@ Trying every step everywhere would enumerate all interleavings. So steps are tri
 those that the next log lines name, then other steps that must happen, and then faults.
 
 Often other nodes cannot affect the steps that match one node's next line. Then only those steps (a
-*persistent set*) are tried, since delaying them gains nothing. A *greedy* search assumes that
-nearly all local steps are independent, and so may miss an execution.
+*persistent set*) are tried, since delaying them gains nothing. A greedy search treats nearly all
+local steps as independent, and so may miss an execution.
 """
 
 from __future__ import annotations

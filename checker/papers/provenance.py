@@ -1,7 +1,7 @@
 """Note in a saved scenario which version of the protocol failed on it.
 
-A random search saves a failing scenario as a TOML file. The failure may need a *variant* (the
-user's changes) or a *mutant* (a deliberate bug). A later check without that change gets a warning.
+A random search saves a failing scenario as a TOML file. The failure may need a variant or a mutant.
+A later check without that change gets a warning.
 
 The change is named only in the free-text field `source`, which every release can read. The field
 `protocol` names the unchanged protocol, since reading a scenario must import no code.

@@ -1,7 +1,7 @@
 """Generate small random test scenarios for the publish/subscribe protocols.
 
-Each has a tree of brokers, clients placed on it, and budgets of *free* moves: actions of the
-environment, such as a migration, that no script fixes.
+Each has a tree of brokers, clients placed on it, and budgets of *free* moves, which no script
+fixes.
 
 This is `--generate` as released in 0.2.0. Old command lines with a seed rely on its exact sequence
 of choices. All other uses of `--generate` go through `enumeration/drawing.py`.

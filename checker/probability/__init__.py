@@ -1,6 +1,10 @@
 """Compute the probability that a property is violated, if messages are lost at random.
 
-The model's state graph becomes a Markov decision process (`mdp.py`). In each state a scheduler
-chooses a step, and chance decides whether that step's message is lost. `reachability.py` bounds the
-probability under the best and the worst scheduler.
+The model's state graph becomes a Markov decision process (`mdp.py`). Chance decides whether a
+step's message is lost. `reachability.py` bounds the probability under the best and the worst
+scheduler.
+
+In each state, the *scheduler* picks a *choice*, which is usually one step of the model. An *end
+component* is a set of states in which a scheduler can stay forever. A *sweep* here is one pass that
+recomputes every state's value from the values of its successors.
 """

@@ -1,8 +1,7 @@
 """Tighten the bounds on probabilities by bisection, where ordinary iteration is too slow.
 
-Each state's value is its probability of reaching a goal. A *sweep* recomputes every value from
-those of its successors. Sweeps converge slowly in a strongly connected component (SCC) that is
-rarely left.
+Each state's value is its probability of reaching a goal. Sweeps converge slowly in a strongly
+connected component (SCC) that is rarely left.
 
 So we guess values near the middle of the bounds, and sweep. If no value falls, the guess is a lower
 bound, since more sweeps would raise it to the solution. If none rises, it is an upper bound. A few

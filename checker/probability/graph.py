@@ -1,12 +1,10 @@
 """Turn the explored states of a model with message loss into a Markov decision process (MDP).
 
-In each state, a scheduler picks a *choice*, which is usually one step of the model. On a lossy
-channel, a choice has two successors: one if the message is delivered, and one if it is lost. A
-biased coin decides between them. If either case has several outcomes, each pair of outcomes is a
-choice. Picking a pair before the toss is equivalent to picking one outcome after it.
+On a lossy channel, a choice has two successors: one if the message is delivered, and one if it is
+lost. A biased coin decides between them. If either case has several outcomes, each pair of outcomes
+is a choice. Picking a pair before the toss is equivalent to picking one outcome after it.
 
-The module also finds the fair *end components*: sets of states in which a fair scheduler can stay
-forever.
+The module also finds the fair end components, in which a fair scheduler can stay.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Bound the probability of reaching a goal in a Markov decision process (MDP), by iteration.
 
-Each state has a lower and an upper bound. A *sweep* applies the Bellman equations to both, and
-sweeps repeat until the bounds meet (interval iteration). Every result is rounded outwards, so the
-bounds are sound at any moment.
+Each state has a lower and an upper bound. A sweep applies the Bellman equations to both, and sweeps
+repeat until the bounds meet (interval iteration). Every result is rounded outwards, so the bounds
+are sound at any moment.
 
 Strongly connected components (SCCs) are solved one at a time. An SCC's *exits* are the outside
 states that it leads to.

@@ -1,8 +1,7 @@
 """Express the probability that a property is violated as that of reaching a set of states.
 
-A *scheduler* picks each step. With probability 1, a fair execution ends in one of two ways. It
-stops in a terminal state, or it stays in a fair *end component*: a set of states that it tours
-forever. That ending decides the property.
+With probability 1, a fair execution ends in one of two ways. It stops in a terminal state, or it
+stays in a fair end component, which it tours forever. That ending decides the property.
 
 So the worst scheduler steers towards the endings that violate the property, and the best towards
 the others. Steering takes finitely many steps, and so does not conflict with fairness.

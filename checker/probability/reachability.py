@@ -1,12 +1,12 @@
 """Bound the greatest probability of reaching a goal in a Markov decision process (MDP).
 
 First, graph analysis finds the states whose probability is exactly 0 or 1. It also merges each
-maximal *end component* (a set of states in which a scheduler can stay forever) into one state. The
-equations then have one solution, which can be approached from above and below.
+maximal end component into one state. The equations then have one solution, which can be approached
+from above and below.
 
 Next, `iteration.py` solves the strongly connected components (SCCs), successors first. That takes
-about 1/p passes (*sweeps*) if a cycle is left with probability p. So a slow SCC is handed to
-`bisection.py` and `policy_iteration.py`. If these give up too, the bounds stay wide.
+about 1/p sweeps if a cycle is left with probability p. So a slow SCC is handed to `bisection.py`
+and `policy_iteration.py`. If these give up too, the bounds stay wide.
 
 The least probability of missing the goal is solved separately, since 1 minus a large probability
 would lose its digits.

@@ -1,6 +1,6 @@
 """Hold how likely each property is to be violated under random message loss, and print a table.
 
-The probability depends on the order of steps, which a *scheduler* chooses. So each property has a
+The probability depends on the order of steps, which the scheduler chooses. So each property has a
 minimum and a maximum over all fair schedulers, and each of these is known within bounds.
 """
 

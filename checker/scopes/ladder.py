@@ -1,8 +1,7 @@
-"""Share a time limit between random runs (a *hunt*) and exhaustive checks of small networks.
+"""Share a time limit between a hunt's random runs and the ladder of scopes.
 
 Random runs find shallow bugs at any size, and exhaustive checks find deep bugs in small networks. A
-user cannot know which kind a protocol has, so a hunt that is limited only by time tries both. A
-*scope* is all networks of one size, and the *ladder* checks ever larger scopes.
+user cannot know which kind a protocol has, so a hunt that is limited only by time tries both.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The results of checking all networks of one size (a *scope*), for any kind of protocol.
-
-A scope is *closed* once it is fully explored, and *open* otherwise.
-"""
+"""The results of checking a scope, for any kind of protocol."""
 
 from __future__ import annotations
 

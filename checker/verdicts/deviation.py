@@ -1,8 +1,7 @@
 """Describe what went wrong in a counterexample, such as a late message or a crash.
 
-In the *natural run* of a model, nothing is late and nothing fails. A *deviation* is one departure
-from that run. A trace's steps do not show which of them were deviations, so `check --deviations`
-stores that with the trace. It only helps the reader: no verdict depends on it.
+A trace's steps do not show which of them were deviations, so `check --deviations` stores that with
+the trace. It only helps the reader: no verdict depends on it.
 """
 
 from __future__ import annotations

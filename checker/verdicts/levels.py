@@ -1,8 +1,4 @@
-"""Report how many executions `check --deviations` has covered. That search stores no states.
-
-A *deviation* is one thing that goes wrong, such as a late message or a crash. *Level* K consists of
-the executions with exactly K deviations.
-"""
+"""Report how many executions `check --deviations` has covered. That search stores no states."""
 
 from __future__ import annotations
 

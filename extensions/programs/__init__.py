@@ -24,6 +24,15 @@ These terms are used throughout:
 * A *build* is one compilation of the model. In a shared `precision` object, its steps record what
   the next build must add, and which assumptions the verdict must list.
 * A *durable* attribute survives a crash.
+* An *overlap* is an input that arrives while a program is still busy with another.
+* A *reading* is a result of `time.time()` or the like. It is usually a *stand-in*: an object that
+  poses as a number, and reports how it is used.
+* *Live* objects are real programs that get each input once, with no checks of determinism. The
+  *guarded model*, which `check` searches, has those checks.
+* In the *natural* run, nothing is late or broken. A *deviation* is one departure from it, such as a
+  late message or a crash. A *plan* lists the deviations of one run. Its *level* is their number,
+  where an unlikely deviation counts as several.
+* A *calm phase* ends a run without faults or delays, so that liveness can be judged.
 """
 
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES

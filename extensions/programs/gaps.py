@@ -5,8 +5,8 @@ go unread, so the functions here record only the gaps that a program actually me
 
 * The model never garbage-collects an unreferenced task.
 * It may try only one iteration order of a set.
-* It starts all programs before any *segment* (a message between sockets) arrives. That may hide the
-  failure of a client that *dials* (connects) too early.
+* It starts all programs before any segment arrives. That may hide the failure of a client that
+  dials too early.
 
 Each gap becomes an assumption, a sentence in which "{}" stands for the node. Code elsewhere calls
 `Precision.assume` directly for simpler gaps. docs/reference/programs.md lists them all.

@@ -3,13 +3,10 @@
 The brokers form one or more trees, and subscribers attach to them. Each move is a function that
 returns a `Change`, or a text that names its unmet precondition.
 
-A subscription (a *filter*) needs time to spread, and we cannot see when it has. So we wait until
-the network *rests*: no message can be delivered, all failures are noticed, and only periodic timers
-run.
+A filter needs time to spread, and we cannot see when it has. So we wait until the network rests.
 
-Suppose that the network rests while a subscriber has a filter and is attached in the publisher's
-tree. From then on, matching events are *owed* to that subscriber. An owed event is also *due* if
-the subscriber is in that tree now, and nothing has moved since the last rest.
+An owed event is also *due* if its subscriber is in the publisher's tree now, and nothing has moved
+since the last rest.
 """
 
 from __future__ import annotations

@@ -2,10 +2,6 @@
 
 `Judge` is an extra node that records the moves, the publications and what each subscriber delivers
 to its application. It sees nothing else of the protocol. The properties below read its state.
-
-The network is *at rest* when no message can be delivered and only periodic timers run. A
-subscription counts as spread after a rest. From then on, matching events are *owed* to the
-subscriber.
 """
 
 from __future__ import annotations

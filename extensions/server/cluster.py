@@ -1,8 +1,7 @@
 """Apply faults and link changes to the processes that run a model's nodes in a test run.
 
-This code runs in the *driver*, the process that plays the environment. A *move* is an action of the
-environment, such as breaking a link. In the model, each move, fault or link change is one atomic
-step. So the driver pauses the nodes involved until it has informed them all.
+This code runs in the driver. In the model, each move, fault or link change is one atomic step. So
+the driver pauses the nodes involved until it has informed them all.
 
 The driver sends `{"do": COMMAND, ...}` on a node's control connection, and the node calls its
 method `on_COMMAND`. Replies come in the order of the commands, so they need no identifiers. A node

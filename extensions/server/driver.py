@@ -1,9 +1,8 @@
 """Direct a test run of real node processes, by choosing its faults and moves at random.
 
-A *move* is an action of the environment, such as breaking a link. The driver plays only the
-environment. The nodes exchange their messages directly, so the operating system picks the
-interleaving. The driver cannot see the nodes' states, so it polls their reports to learn when the
-network is quiescent. The run ends when the network is quiescent and no move is left.
+The driver plays only the environment. The nodes exchange their messages directly, so the operating
+system picks the interleaving. The driver cannot see the nodes' states, so it polls their reports to
+learn when the network is quiescent. The run ends when the network is quiescent and no move is left.
 
 A model that declares a `latency` is *timed*: its messages and timers have deadlines.
 """

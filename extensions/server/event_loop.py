@@ -5,8 +5,8 @@ Sockets and timers only record what has arrived or expired, and then wake `proce
 takes one event from each link in turn. A handler may *defer* a message, which then stays in its
 inbox and is tried again in the next round.
 
-In a test run, a separate process, the *driver*, injects faults and changes links. Meanwhile the
-node is paused, and its input accumulates. *Timed mode* means that the model declares a `latency`.
+In a test run, the driver injects faults and changes links. Meanwhile the node is paused, and its
+input accumulates. *Timed mode* means that the model declares a `latency`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Run a model's node as a real process, with one link to each peer (the default transport).
 
-Messages on a link are acknowledged, and the link outlasts a node's crash. In a test run, a separate
-*driver* process breaks links by sending commands, which the `on_*` methods handle.
+Messages on a link are acknowledged, and the link outlasts a node's crash. In a test run, the driver
+breaks links by sending commands, which the `on_*` methods handle.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The base class of a node that runs on real sockets, shared by `LinkNode` and `TcpNode`.
 
-The node accepts connections, queues its peers' messages, and obeys the *driver*: the process that
-directs a test run and decides on its moves and faults. A served node may also run without a driver.
+The node accepts connections, queues its peers' messages, and obeys the driver. A served node may
+also run without a driver.
 """
 
 from __future__ import annotations

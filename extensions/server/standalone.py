@@ -1,6 +1,6 @@
 """Open and close the connections of a node that the `serve` command runs on its own.
 
-This stops when a *driver*, the process that directs a test run, connects and takes over the links.
+This stops when a driver connects and takes over the links.
 """
 
 from __future__ import annotations

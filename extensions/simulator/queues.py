@@ -1,8 +1,7 @@
 """Find the queues of messages in flight, so that the simulator can give them arrival times.
 
 A queue is a FIFO channel, or one direction of a TCP connection. In a model with a clock, equal
-messages on an unordered channel also form a queue. A model's state is a tuple, and a *slot* is an
-index into it.
+messages on an unordered channel also form a queue. A slot is given by its index in the state.
 """
 
 from __future__ import annotations

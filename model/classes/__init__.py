@@ -9,4 +9,14 @@ results are reused.
 `packets.py` copies messages, and `views.py` shows nodes to properties.
 
 Outside a search, each node is one ordinary object: see `live.py`, `savepoint.py` and `running.py`.
+
+A *tape* lists the option to take at each of a handler's choices. The *guards* check that a handler
+is pure: it must not use clocks or I/O, or change globals. A *live* node is one ordinary object that
+its handlers change in place.
+
+A *snapshot* is the immutable value that stands for a node in a state of the search. It merges node
+states that differ only in the order of dict keys, such as `{a: 1, b: 2}` and `{b: 2, a: 1}`. In
+this package, those exact states are the snapshot's *variants*.
+
+To *thaw* a frozen form is to turn it back into a real object.
 """

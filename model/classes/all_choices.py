@@ -1,7 +1,7 @@
 """Find every outcome of a nondeterministic handler, by rerunning it with each possible choice.
 
-A choice is a call of `choose`, or the order of iteration over a set. A *tape* lists the option to
-take at each choice, and `calls.py` runs one tape. Most handlers make no choice.
+A choice is a call of `choose`, or the order of iteration over a set. `calls.py` runs one tape. Most
+handlers make no choice.
 """
 
 from __future__ import annotations

@@ -1,8 +1,5 @@
 """Shrink the state space by merging node states that differ only in the order of dict keys.
 
-A *snapshot* is the immutable value that stands for a node in a state of the search. Its *variants*
-are the exact node states that it covers, such as `{a: 1, b: 2}` and `{b: 2, a: 1}`.
-
 Merging is checked, not assumed. Every handler call and property that is applied to a snapshot is
 applied to each of its variants, including those found later. If two variants disagree, the model is
 rebuilt without merging for that node class. So the merged graph is bisimilar to the exact one.

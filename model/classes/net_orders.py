@@ -1,11 +1,10 @@
 """Check that a property of the whole network, `net`, does not depend on the order of dict keys.
 
-The search merges node states that differ only in dict order into one *snapshot*. The merged states
-are its *variants*. Two routers with six variants each make 36 combinations, and the property must
-give the same answer on all of them.
+Two routers with six variants each make 36 combinations, and the property must give the same answer
+on all of them.
 
-More variants may be found after the search has moved on. So each `Evaluation` keeps the state
-variables (*slots*) that it read, and can be repeated.
+More variants may be found after the search has moved on. So each `Evaluation` keeps the slots that
+it read, and can be repeated.
 
 Some combinations may occur in no execution. So a differing answer or an exception is never
 reported. The model is rebuilt without merging instead, which is always correct.

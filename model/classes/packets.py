@@ -1,7 +1,7 @@
 """Copy the messages between nodes, so that sender and receiver never share a mutable object.
 
-A message is *frozen* into an immutable form when it is sent, and *thawed* into a fresh object for
-each delivery.
+A message is frozen into an immutable form when it is sent, and thawed into a fresh object for each
+delivery.
 """
 
 from __future__ import annotations

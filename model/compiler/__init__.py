@@ -5,4 +5,7 @@ defines the parts of a state, `execution.py` runs the handlers of one atomic ste
 declares when a step is enabled and what it reads and writes. The published protocols use these
 three too. For a user's network, begin at `network_compiler.py`. `predicates/` compiles its
 properties, and `faults/` adds its faults and its clock.
+
+A step's *footprint* lists the slots that it may read or append to. A *dial* is a node's request to
+open a link or a connection, `Open(peer)`.
 """

@@ -1,9 +1,8 @@
 """Queue a node's requests to open and close links, for both the checker and `roamcheck run`.
 
-A handler sends `Open(peer)`, a *dial*, or `Close(peer)`. A later step serves the request. By then
-the node may have gained or lost connections, so that `Close(peer)` would close the wrong one. Over
-TCP, the queue is therefore rewritten whenever the node learns that a connection has opened or
-ended.
+A handler sends `Open(peer)` or `Close(peer)`. A later step serves the request. By then the node may
+have gained or lost connections, so that `Close(peer)` would close the wrong one. Over TCP, the
+queue is therefore rewritten whenever the node learns that a connection has opened or ended.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Build a model's transitions (*steps*), such as the delivery of a message or a disconnect.
+"""Build a model's steps, such as the delivery of a message or a disconnect.
 
-Users' networks and the published protocols share this code. A state is a tuple of *slots*, one for
-each node and channel. A step's *footprint* lists the slots that it reads and appends to. A
-*dynamic* footprint narrows that list for a given state.
+Users' networks and the published protocols share this code. A *dynamic* footprint narrows a step's
+footprint for a given state.
 
 The search engines need deterministic steps. So an action with several outcomes becomes one step per
 outcome, and an unordered channel gets one step per distinct message. If the search finds that more

@@ -1,7 +1,7 @@
 """Build the steps of the model in which a node's timers fire.
 
 In a timed model, a timer fires when its duration has passed. In an untimed model, it may fire at
-any moment. A step's *footprint* lists the *slots* (parts of the state) that it accesses.
+any moment.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Track how many moves and faults a scenario's environment may still make.
 
-A move is an action such as a crash or a client detaching. A listed move is scripted in the
-scenario, and fires at most once. A free move is chosen by the search, and uses up one unit of a
-budget such as "crashes".
+A listed move is scripted in the scenario, and fires at most once. A free move is chosen by the
+search, and uses up one unit of a budget such as "crashes".
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Tell partial-order reduction which steps of a scenario give the same result in either order.
 
-The search then needs to try only one order. A slot is one part of the state, such as a node or the
-budget of remaining moves. Two steps that write the same slot usually conflict, and this module
-lists the exceptions.
+The search then needs to try only one order. Two steps that write the same slot usually conflict,
+and this module lists the exceptions.
 """
 
 from __future__ import annotations

@@ -2,4 +2,6 @@
 
 `node` executes one node's steps. `moves` lists what the environment can do. `log` and `codec`
 define how steps and messages are written as JSON.
+
+The *driver* is the caller that coordinates a run, and plays its moves.
 """

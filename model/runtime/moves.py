@@ -1,7 +1,6 @@
 """List what the environment can do in a simulated or real run: the model's moves, and faults.
 
-A *move* is an action of the environment, such as injecting a message or changing a link. The
-*driver*, which coordinates the run, chooses among these moves.
+The driver chooses among these moves.
 """
 
 from __future__ import annotations

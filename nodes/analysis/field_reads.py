@@ -1,7 +1,6 @@
 """Find which fields of a node a function can read, by analyzing the function's bytecode.
 
-The function is usually a *property*: a condition that the user wants checked. It receives nodes, or
-`net`, which holds all nodes.
+The function is usually a property. It receives nodes, or `net`, which holds all nodes.
 
 The analysis (`node_flow.py`) is conservative. The result is None, meaning that any field may
 matter, if a node is used as a whole: compared, say, or passed to a function that cannot be

@@ -1,8 +1,7 @@
 """Find which attributes a function and its helpers read from the protocol nodes passed to it.
 
-The bytecode is interpreted abstractly, on *shapes* (`node_shapes.py`). A shape says where the nodes
-are in a value, e.g. "a list of nodes". Each stack entry has a shape per instruction, and each
-variable has one shape for the whole call.
+The bytecode is interpreted abstractly, on shapes (`node_shapes.py`). Each stack entry has a shape
+per instruction, and each variable has one shape for the whole call.
 
 If an operation with no rule here touches a node, the analysis gives up by raising `Escapes`.
 Otherwise the function's result depends only on the nodes' classes and on the recorded reads.

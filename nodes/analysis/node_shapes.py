@@ -1,4 +1,4 @@
-"""Define *shapes*, which say where a Python value holds protocol nodes, e.g. "a list of nodes".
+"""Define the shapes of values.
 
 `node_flow.py` interprets a function on shapes, to find which attributes it reads from nodes. A
 value that may lead to a node is *tracked*. The shape None stands for any untracked value.

@@ -1,6 +1,6 @@
 """Decide whether a user's check that returned None has passed, or has forgotten `return False`.
 
-Such a check, called a *property*, may return a bool or use `assert`:
+Such a property may return a bool or use `assert`:
 
     def ready(node):                 def answered(node):
         if node.is_idle:                 assert node.replies <= 1

@@ -1,4 +1,4 @@
-"""Validate what the event handler of an immutable (*frozen*) node returns, and normalize it.
+"""Validate what the event handler of a frozen node returns, and normalize it.
 
 A handler may return None, the next node, a pair (next node, sends) or `LATER`, which defers the
 event. It may also yield several alternatives. Each form becomes a list of (next node, sends) pairs.

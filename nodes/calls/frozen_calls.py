@@ -1,12 +1,12 @@
-"""Call the event handler of an immutable (*frozen*) node, and verify that it is a pure function.
+"""Call the event handler of a frozen node, and verify that it is a pure function.
 
 The search caches what a handler returns. So the handler must not mutate anything, and must give the
 same result when it is called twice.
 
 A call has one or more *outcomes*, each a pair (next node, messages to send). If the handler
 iterates over a set, it is rerun in each order, and each different result is an outcome. For this,
-the input's sets are replaced by *views*, copies whose order can be chosen. Sets that the handler
-creates itself (*built sets*) are reordered by `built_sets.py`.
+the input's sets are replaced by *views*, copies whose order can be chosen. Built sets are reordered
+by `built_sets.py`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Rerun a node's handler in the other iteration orders of the sets that it builds.
 
-These *built sets*, such as `set(self.peers)`, are controlled by `built_sets.py`. If there are too
-many combinations of orders, only a sample is run.
+`built_sets.py` controls those orders. If there are too many combinations of orders, only a sample
+is run.
 """
 
 from __future__ import annotations

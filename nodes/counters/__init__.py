@@ -17,4 +17,7 @@ A check that passes with Numbers also holds for ints, because of three rules:
 
 So the search visits every real state, in renumbered form. It may also visit states that cannot
 occur, so a failure counts only once it is reproduced with ints.
+
+The facts that a Number keeps are the search's *resolution*. A Number or a distance is *open* if
+only its least value is known.
 """

@@ -1,9 +1,8 @@
 """Track how precisely a search represents counters, and whether the protocol needs more precision.
 
-A *counter* is an ever-growing number, such as a sequence number. A search replaces it by a symbolic
-`Number` that keeps only some facts, its `Resolution`. If the protocol's code asks for more, the
-`Ledger` records a *need*, and the search is repeated with a finer resolution. A use that no
-resolution supports is recorded as a *refusal*.
+If the protocol's code asks for more than the `Resolution` keeps, the `Ledger` records a *need*, and
+the search is repeated with a finer resolution. A use that no resolution supports is recorded as a
+*refusal*.
 """
 
 from __future__ import annotations

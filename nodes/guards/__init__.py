@@ -7,4 +7,8 @@ condition.)
 * A *watch* is a shallow copy of one object outside the nodes, kept to detect changes.
 * A *stub* replaces a function during a node's steps, and gets the node as an extra first argument.
 * The *barrier* is the guard that stops a check from changing the outside world.
+* Code *under test* is the user's, or a third-party library's.
+* Code that looks impure but may be harmless gets a *trial* instead of an error: some of its calls
+  are repeated, and must give the same results.
+* To *divert* a C function is to redirect the calls of it.
 """

@@ -1,6 +1,6 @@
 """On Windows, find the references through which a model could do I/O without being stopped.
 
-During a check, the *barrier* (`barrier.py`) intercepts calls that change the outside world. Only
+During a check, the barrier (`barrier.py`) intercepts calls that change the outside world. Only
 roamcheck's C extension can intercept a C function itself. Without the extension, the barrier
 rebinds the function's name. That misses a reference taken at import: `csv.writer`, say, keeps its
 file's `write`.

@@ -1,4 +1,4 @@
-"""Find common mistakes in immutable (*frozen*) nodes, such as a handler that is never called.
+"""Find common mistakes in frozen nodes, such as a handler that is never called.
 
 Most of the individual checks come from `lint.py`.
 """

@@ -1,6 +1,6 @@
-"""Warn if a *property*, a condition that the user wants checked, modifies an immutable node.
+"""Warn if a property modifies a frozen node.
 
-One such *frozen* node object is shared by many states, so a property cannot keep a history on it.
+One such node object is shared by many states, so a property cannot keep a history on it.
 """
 
 from __future__ import annotations

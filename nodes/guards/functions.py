@@ -4,8 +4,7 @@ This covers the handlers of immutable nodes, the environment's moves, and proper
 to check).
 
 Some code looks impure but may be harmless, such as a library with a cache or a handler that reads a
-file. Such code gets a *trial* (`trial.py`) instead of an error: some calls are repeated, and must
-give the same results.
+file. Such code gets a trial (`trial.py`).
 """
 
 from __future__ import annotations

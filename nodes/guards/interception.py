@@ -5,8 +5,8 @@ statement. Replacing `os._exit` in its module would miss `from os import _exit`,
 `write` that a CSV writer has kept. A profile hook would miss every call that comes from C, as from
 `print`.
 
-So roamcheck's C extension redirects (*diverts*) the C function itself, which all references share.
-For the same reason, a method that is written in Python has its `__code__` replaced.
+So roamcheck's C extension diverts the C function itself, which all references share. For the same
+reason, a method that is written in Python has its `__code__` replaced.
 
 In three cases, only the attribute of the module or class is replaced: if the extension is missing,
 if Cython compiled the function, or if the class inherits the method.

@@ -1,6 +1,6 @@
 """List the NumPy and pyarrow calls that use files, so that a check can stop them from writing.
 
-Both libraries call the operating system from C, which Python's audit events miss. So the *barrier*
+Both libraries call the operating system from C, which Python's audit events miss. So the barrier
 (`barrier.py`) intercepts the last function that they call by name before that. Each `Rule` says
 when such a call is harmful. pandas writes through these two libraries, or through `open`.
 """

@@ -1,8 +1,8 @@
 """Detect common mistakes in a user's node class: handlers that are never called, missing returns.
 
 A handler is a method that the checker calls for an event, such as `receive`. Only its name and
-signature make it one, so a misspelled handler would be ignored silently. A *frozen* node is
-immutable, and its handlers must return the new node.
+signature make it one, so a misspelled handler would be ignored silently. The handlers of a frozen
+node must return the new node.
 
 A certain mistake is an error. If the method may have another use, it only gets a warning.
 """

@@ -1,8 +1,8 @@
 """Keep C libraries, such as database drivers, off the real network during a check.
 
 Python cannot see their socket calls, and no list of drivers would be complete. But every driver
-ends up in a few functions of libc, such as `connect`. A library calls each through a *slot* that
-holds the function's address. This module *diverts* the library by writing the address of a
+ends up in a few functions of libc, such as `connect`. A library calls each through a linker's slot,
+which holds the function's address. This module diverts the library by writing the address of a
 replacement there (see `linkage.py`).
 
 No exception can pass through C code. So a forbidden call fails as if the network were down, and the

@@ -1,11 +1,11 @@
 """Find the code and data outside a node, such as globals, that the node's handlers can reach.
 
 Handlers must not change such data, because it is no part of the state that the checker searches. So
-each mutable object that is found gets a *watch*, which records its contents to detect changes.
+each mutable object that is found gets a watch.
 
 The scan follows the names that bytecode uses, not whole modules. So whatever else a test module or
-a notebook defines is neither visited nor watched. Code *under test* is the user's or a third-party
-library's. A *sealed* package, such as SQLAlchemy, is run but never scanned.
+a notebook defines is neither visited nor watched. A *sealed* package, such as SQLAlchemy, is run
+but never scanned.
 """
 
 from __future__ import annotations

@@ -4,9 +4,9 @@ The checker needs handlers that depend only on their input. A handler that logs 
 fills a memo table is as good as pure. A handler that stores the time, or shares that table with
 another node, is not. No static scan can tell the two apart.
 
-So such code gets a *trial*. Before a verdict, a sample of its calls is repeated: once with the
-shared state as it is then, and once with the shared state from before the search. A different
-result is an error. Equal results prove nothing, so they leave a warning.
+So such code gets a trial. Before a verdict, a sample of its calls is repeated: once with the shared
+state as it is then, and once with the shared state from before the search. A different result is an
+error. Equal results prove nothing, so they leave a warning.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Observe which attributes of the user's nodes keep growing while one action is repeated.
 
-Random runs use such repetition, a *burst*, to reach limits in the code, such as a full queue. An
+Random runs use such repetition, a burst, to reach limits in the code, such as a full queue. An
 attribute that keeps growing may still hit a limit, even a limit hidden in a library. So may an
 attribute that keeps shrinking, such as a count of credits or a pool of free identifiers.
 """

@@ -1,8 +1,6 @@
 """Find the limits in the user's protocol code, such as a window size, by reading its source.
 
-A *limit* is a constant at which the code may do something new: a window is full, or a number wraps.
-Random runs try to exceed each limit with a *burst*, which repeats one action many times. A check
-that passes lists the limits that no state came near.
+A check that passes lists the limits that no state came near.
 """
 
 from __future__ import annotations

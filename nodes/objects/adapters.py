@@ -1,8 +1,7 @@
 """Read and rebuild the state that C types keep outside their attributes, such as a list's items.
 
-The checker needs this to store objects as immutable values (to *freeze* them) and to restore them.
-Each C type has an `Adapter`. This file has those of containers, scalars and functions, and
-`library_adapters.py` has the rest.
+The checker needs this to freeze and thaw objects. Each C type has an `Adapter`. This file has those
+of containers, scalars and functions, and `library_adapters.py` has the rest.
 
 Only methods of the C base class are called, since a Python subclass's own `__reduce__`, `__iter__`
 or `__init__` may leave state out or have side effects.

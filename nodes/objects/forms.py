@@ -1,9 +1,9 @@
 """Define the format in which the checker stores Python objects as immutable, comparable values.
 
-The *form* of an object and of all that it refers to consists of tuples, str, int, bytes and None.
-Equal forms mean equal types, values and sharing. A form is `(root, record 0, record 1, ...)`.
-Objects refer to each other by record number, so a long linked list is not deeply nested.
-The root, and each part of a record, is one of these terms:
+A form consists of tuples, str, int, bytes and None. Equal forms mean equal types, values and
+sharing. A form is `(root, record 0, record 1, ...)`. Objects refer to each other by record number,
+so a long linked list is not deeply nested. The root, and each part of a record, is one of these
+terms:
 
     None, a str, an int or bytes            itself
     (BOOL, 0 or 1), (FLOAT, eight bytes)

@@ -1,7 +1,6 @@
 """Convert an object, and all that it refers to, into an immutable value that can be compared.
 
-This is called *freezing*, and the value is a *form*: nested tuples, described in `forms.py`. The
-checker stores node states as forms. *Thawing* rebuilds the objects from a form.
+The checker stores node states as the resulting forms, which `forms.py` describes.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 Stored traces use this hash, so that they can be replayed under another version.
 
-A state is saved as a *form*: nested tuples, whose parts are called *terms* (see `forms.py`). Some
-parts depend on the interpreter, such as the private attributes of a `Queue`. The hash keeps only
-the stable parts: the user's objects, scalars, containers and a generator's variables.
+Some terms of a state's form depend on the interpreter, such as the private attributes of a `Queue`.
+The hash keeps only the stable parts: the user's objects, scalars, containers and a generator's
+variables.
 
 The hash also ignores which objects are shared, and the order of dicts. Their encoding depends on
 the unstable parts. Different states may therefore have the same hash, so a search must never use

@@ -1,9 +1,6 @@
 """Format a saved node or message for display, as in a counterexample.
 
-The checker saves an object as a *form*: nested tuples, `(root, record 0, record 1, ...)`. A
-*record* describes one object, a *term* is any value in a form, and a *link* is a term that refers
-to a record by number. The text resembles `repr`, but has no addresses and runs no user's
-`__repr__`.
+The text of a form resembles `repr`, but has no addresses and runs no user's `__repr__`.
 """
 
 from __future__ import annotations

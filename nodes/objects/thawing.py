@@ -1,8 +1,5 @@
 """Rebuild ("thaw") Python objects from a saved state, without calling their Python constructors.
 
-The saved state is a *form*: nested tuples, with a numbered *record* for each object. A *term* is
-any value in a form, and a *link* is a term that refers to a record.
-
 Cycles make this hard. Dict keys, set members and the arguments of a C constructor must be complete
 before use, but they may refer back to their owner. (`pickle` fails on such keys.) So there are four
 stages:

@@ -1,10 +1,9 @@
 """Save ("freeze") a graph of Python objects as nested tuples, so that states can be compared.
 
-The result is a *form*, `(root, record 0, record 1, ...)`. A *record* describes one object. A *term*
-is any value in a form, and an *atom* is None, a str, an int or bytes.
+The result is a form. An *atom* is a term that is None, a str, an int or bytes.
 
 Graphs that differ only in their addresses must get the same form. So objects are numbered in
-breadth-first order, and each reference becomes a *link* to that number. A value whose identity does
+breadth-first order, and each reference becomes a link to that number. A value whose identity does
 not matter, such as a tuple or a date, is written inline.
 
 The order of a set depends on hashes and addresses, so its members are sorted by their own forms.

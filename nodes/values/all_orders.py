@@ -1,7 +1,7 @@
 """Call a function of the user's model once for each order in which it may iterate over its sets.
 
 Python's set order is arbitrary, so a check must cover every order. The function, such as a handler
-of an immutable node, gets *views*: set subclasses whose order a `Schedule` controls.
+of an immutable node, gets views whose order a `Schedule` controls.
 """
 
 from __future__ import annotations

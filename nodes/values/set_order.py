@@ -1,8 +1,8 @@
 """Enumerate the orders in which a call of the user's code may iterate over its sets.
 
 Python's set order is arbitrary, so a check must cover every order. The call, such as a property or
-a handler of an immutable node, gets *views*: set subclasses whose order a `Schedule` controls. It
-is run once for each schedule, in depth-first order. Stored traces number the results in that order.
+a handler of an immutable node, gets views whose order a `Schedule` controls. It is run once for
+each schedule, in depth-first order. Stored traces number the results in that order.
 """
 
 from __future__ import annotations

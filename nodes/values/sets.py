@@ -1,9 +1,9 @@
 """Provide set subclasses whose iteration order the checker controls, so that it can try each order.
 
 The order of a set depends on PYTHONHASHSEED and on how the set was built, and neither is part of
-the model's state. So the user's code gets *views*: subclasses of set and frozenset that ask the
-current `SetOrders` for each next member. Code that takes one member out of n is thus run n times.
-Only a complete iteration costs n! runs.
+the model's state. So the user's code gets views, which ask the current `SetOrders` for each next
+member. Code that takes one member out of n is thus run n times. Only a complete iteration costs n!
+runs.
 
 In a handler of a `Node` subclass, the order is a nondeterministic choice (`TapedOrders`). Other
 code is called once per order (`all_orders.py`).

@@ -1,6 +1,6 @@
 """The command `roamcheck compare`, which says whether a change improves a bundled protocol.
 
-The changed protocol is the *variant*, and the original is its *base*.
+It compares the variant with the original protocol, its *base*.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Report a search's statistics and coverage, for `check --counts`.
 
-The coverage lists the *moves* (actions of the environment) and the branch conditions of the
-bundled algorithms that the search never exercised. The output calls those conditions "guards".
+The coverage lists the moves and the branch conditions of the bundled algorithms that the search
+never exercised. The output calls those conditions "guards".
 """
 
 from __future__ import annotations

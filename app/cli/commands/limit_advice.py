@@ -1,8 +1,8 @@
 """Suggest a `roamcheck hunt` command that can exceed a limit in the user's code.
 
-A run may pass only because it never reached a limit, such as a window size. A hunt (many random
-runs) can get past the limit with a *burst*: it repeats one kind of move many times. This works only
-if the model does not bound its moves.
+A run may pass only because it never reached a limit, such as a window size. A hunt can get past the
+limit with a *burst*: it repeats one kind of move many times. This works only if the model does not
+bound its moves.
 
 In this file, `is_hunt` is true if the run that passed was itself a hunt.
 """

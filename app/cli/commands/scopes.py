@@ -1,7 +1,4 @@
-"""The part of the `check` command that searches all networks of a given size, such as 3 nodes.
-
-A scope is the set of all networks of one size.
-"""
+"""The part of the `check` command that searches all networks of a given size, such as 3 nodes."""
 
 from __future__ import annotations
 

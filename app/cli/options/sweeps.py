@@ -1,4 +1,4 @@
-"""Spark options and helpers for the commands that run a sweep (a batch of checks) or read one."""
+"""Spark options and helpers for the commands that run a sweep or read one."""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager

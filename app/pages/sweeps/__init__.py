@@ -1,4 +1,6 @@
-"""Render the report of a sweep (a batch of many checks or random runs) as an HTML page.
+"""Render the report of a sweep as an HTML page.
 
 `page.py` has the layout that the pages of all kinds of sweep share.
+
+Similar violations form one *cause*.
 """

@@ -1,4 +1,4 @@
-"""Render the HTML report of a hunt: many random runs of a protocol, one for each seed.
+"""Render the HTML report of a hunt.
 
 The page draws each cause, and plots when each was found.
 """

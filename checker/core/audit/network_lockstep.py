@@ -1,8 +1,8 @@
 """Compare the nodes of a user's network with the search's snapshots of them, step by step.
 
 This is part of the audit, which tests a finished search against random executions. Those run on
-*live* nodes, which are ordinary objects. Each live node must equal a copy restored from the
-search's snapshot, and have the same timers and actions.
+live nodes (`checker/core/live/`). Each live node must equal a copy restored from the search's
+snapshot, and have the same timers and actions.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Replay a stored execution (a trace) to show what its handlers print and log.
 
 The search's own output is of no use here. It calls a handler several times for a new input, and
-never again for a known input. So the trace is replayed on *live* (ordinary) objects, whose handlers
-run as in a real process. Each step is retried with other choices until its state matches the trace.
+never again for a known input. So the trace is replayed on live nodes, whose handlers run as in a
+real process. Each step is retried with other choices until its state matches the trace.
 """
 
 from __future__ import annotations

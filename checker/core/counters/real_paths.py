@@ -1,6 +1,5 @@
 """Confirm a counterexample by repeating it with real ints in place of symbolic counters.
 
-The search runs on a *symbolic model*, whose counters (such as sequence numbers) are symbolic.
 The symbolic model has finitely many states, but may allow impossible paths.
 
 A path is a list of indices into `model.steps`. One *action*, such as "deliver from a to b", has a

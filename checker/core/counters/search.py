@@ -1,8 +1,6 @@
 """Search a model with unbounded counters, keeping more detail until the verdicts are certain.
 
-The search runs on a *symbolic model*, which renumbers counters (such as sequence numbers) to
-have finitely many states. It keeps their order, and some further detail, such as small differences.
-The amount of detail, the *resolution*, is raised in two cases:
+The resolution of the symbolic model is raised in two cases:
 
 * An operation in the user's code needs more detail. The current search is then discarded.
 * A counterexample of the symbolic model cannot be repeated with ints. The other verdicts remain

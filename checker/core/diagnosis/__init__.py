@@ -11,4 +11,6 @@ experiments on a separate build of the model, whichever engine ran the search:
 
 The work is limited to a number of steps, so the outcome is repeatable. After `--seconds` or Ctrl-C,
 a time limit applies too. The diagnosis affects no verdict.
+
+An *iteration* is one repetition of such a cycle of steps.
 """

@@ -4,10 +4,9 @@ A uniformly random run hardly ever repeats a sequence of steps. So after a rando
 run picks its steps by fixed priorities, or round-robin. If the model's control flow has finitely
 many states, the steps then become periodic, even as the data grows.
 
-The cycle is then *pumped*: executed again and again. Each repetition is an *iteration*. The model
-is proved infinite only if an iteration leaves the nodes unchanged and the queues longer, as in the
-Karp-Miller construction. A growing counter may have a distant bound, so its growth is reported but
-proves nothing.
+The cycle is then *pumped*: executed again and again. The model is proved infinite only if an
+iteration leaves the nodes unchanged and the queues longer, as in the Karp-Miller construction. A
+growing counter may have a distant bound, so its growth is reported but proves nothing.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Describe what keeps growing in a model's state, to explain why a search does not end.
 
-Growth is measured over *iterations*, the repetitions of a cycle of steps. `RuntimeDiagnosis` lets a
-special kind of node, such as an asyncio program, add its own measurements and advice.
+Growth is measured over iterations. `RuntimeDiagnosis` lets a special kind of node, such as an
+asyncio program, add its own measurements and advice.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Find which queue or node attribute keeps growing, to explain why a search does not end.
 
-States are compared across *iterations*, the repetitions of a cycle of steps. Each attribute is
-written as text. It has grown if the text is longer, or the numbers in it have a larger sum.
+States are compared across iterations. Each attribute is written as text. It has grown if the text
+is longer, or the numbers in it have a larger sum.
 
 The user's `__repr__` is never called. It may change a global variable, as that of `attrs` does, and
 a running search would notice the change.

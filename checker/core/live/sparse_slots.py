@@ -1,8 +1,7 @@
 """Hold the state of a large network in a dict, for random runs that do not compile the network.
 
-A *slot* is one named part of the state, such as a node, a channel or a flag. Here a slot is created
-when a step first names it. The usual code for partitions and for crashes within a handler lists all
-slots in advance. So this file has its own versions of both.
+A slot is created when a step first names it. The usual code for partitions and for crashes within a
+handler lists all slots in advance. So this file has its own versions of both.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Find the first difference between two Python objects, at any depth.
 
-The audit of a search compares a *live* node, run as an ordinary object, with the search's copy of
-it. The search's code for copying and comparing states is under test, so it is not used here. Nor is
-any user-defined `__eq__`. Two objects of a C class that cannot be inspected count as equal.
+The audit of a search compares a live node with the search's copy of it. The search's code for
+copying and comparing states is under test, so it is not used here. Nor is any user-defined
+`__eq__`. Two objects of a C class that cannot be inspected count as equal.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Compute the next state in a random run of a network that is not compiled (a `SparseLayout`).
 
 This does for a `SparseAction` what `fire` does for a compiled model's step. A state is a dict of
-*slots*, such as nodes and queues. Its permanent slots come first, and then the pending work, the
-oldest first.
+slots. Its permanent slots come first, and then the pending work, the oldest first.
 """
 
 from __future__ import annotations

@@ -8,4 +8,7 @@ running its steps again (`recording.py`):
 * `reruns.py` tells whether a lost message matters, by letting it arrive.
 
 No verdict depends on a clue, and a check that passes never imports this package.
+
+A *test* is the condition of an `if` or `while`. A *path* names a place within a node, such as
+`.routes['a']`.
 """

@@ -1,7 +1,7 @@
 """Find which attributes and keys of the nodes a violated property has read.
 
 The last write to that data helps to explain the counterexample. So the property is evaluated again
-under `sys.settrace`. A *path* names a place within a node, such as `.routes['a']`.
+under `sys.settrace`.
 """
 
 from __future__ import annotations

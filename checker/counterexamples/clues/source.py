@@ -1,7 +1,6 @@
 """Find the source statement that a frame is running, and read the values of its operands.
 
-Explanations of a counterexample quote both. No user code is run to get a value. A *path* names a
-place within a node, such as `.routes['a']`. A *test* is a condition, as in an `if`.
+Explanations of a counterexample quote both. No user code is run to get a value.
 """
 
 from __future__ import annotations

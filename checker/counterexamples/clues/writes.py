@@ -1,6 +1,6 @@
 """Explain a counterexample by the last write to the data that the violated property read.
 
-Further hints (*clues*) go back from there, to the earlier writes and sends that led to that write.
+Further clues go back from there, to the earlier writes and sends that led to that write.
 """
 
 from __future__ import annotations

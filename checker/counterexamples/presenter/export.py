@@ -1,8 +1,7 @@
 """Export a trace of steps for people and for other tools.
 
 The formats are a full listing of one step, JSON records, a Mermaid sequence diagram, and ITF, the
-Informal Trace Format of the Apalache model checker. A *slot* is one part of the state, such as a
-node or a channel.
+Informal Trace Format of the Apalache model checker.
 """
 
 from __future__ import annotations

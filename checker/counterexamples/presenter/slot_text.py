@@ -1,7 +1,7 @@
 """Format a whole state of a model as text, whereas a trace shows only each step's changes.
 
-A state is a tuple of *slots*. A slot holds a node, a message queue, a connection, or a *budget*
-(how many faults or moves may still happen).
+A slot holds a node, a message queue, a connection, or a *budget* (how many faults or moves may
+still happen).
 """
 
 from __future__ import annotations

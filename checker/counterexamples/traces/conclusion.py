@@ -1,7 +1,4 @@
-"""Write the lines below a printed trace that say which property is violated, and why.
-
-A *lasso* is a trace that ends in a cycle, which can repeat forever.
-"""
+"""Write the lines below a printed trace that say which property is violated, and why."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Find which tcp connections a step opens, so that a trace can name them.
 
-Each node numbers its own *end* of a connection. Until the node learns of the connection, in a
-"learn" step, its end has a provisional number.
+Until a node learns of a connection, in a "learn" step, its end has a provisional number.
 """
 
 from __future__ import annotations

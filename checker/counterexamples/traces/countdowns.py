@@ -1,7 +1,6 @@
 """Find when each timer and message of an execution starts and ends, to give steps real times.
 
-An *item* is a timer, a message or a link request. It has two counters: the ticks until it may
-happen (`earliest`), and until it must (`latest`). An *event* is any step other than a clock tick.
+An item has two counters: the ticks until it may happen (`earliest`), and until it must (`latest`).
 
 Items are hard to follow from state to state, since two messages can be equal, and a restarted timer
 can look like the old one. So each item's `latest` is replaced by a unique number, its *tag*, and

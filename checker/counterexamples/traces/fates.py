@@ -1,6 +1,6 @@
 """Tell what one step of a trace does with a message, such as deliver, lose or return it.
 
-That outcome is the message's *fate*. `tracking.py` follows each message through a whole trace.
+`tracking.py` follows each message to its fate through a whole trace.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Read the messages in flight, partitions and tcp connections from a state, for traces.
 
-A state is a tuple of labelled *slots*, such as "a→b" for a channel. Each node numbers its own *end*
-of a tcp connection. If two nodes have several live connections, each uses its own channel, called a
-*lane*.
+Slots are found by their labels, such as "a→b" for a channel.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Summarize a counterexample in a short paragraph, given a sentence for each of its moves.
-
-A *move* is an action of the environment, such as a client migrating.
-"""
+"""Summarize a counterexample in a short paragraph, given a sentence for each of its moves."""
 
 from __future__ import annotations
 

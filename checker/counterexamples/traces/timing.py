@@ -1,8 +1,7 @@
 """Find real times for the steps of a timed execution, or the durations that make it impossible.
 
 A search may round durations to a coarse clock tick, so its ticks do not give true times. Here the
-ticks are dropped, and each other step (an *event*) gets a time. The times must respect the exact
-delays of all timers and messages (*items*):
+ticks are dropped, and each event gets a time. The times must respect the exact delays of all items:
 
 * Events keep their order.
 * An item happens only after its minimum delay.

@@ -4,13 +4,8 @@ A `Trace` is built only by executing the model (`results/replay.py`). Text, diag
 files all derive from it, and a `Presenter` puts its steps into words. These classes refer to each
 other, so they share this module.
 
-Terms used below:
-
-* A *slot* is one part of a state, such as a node or a channel.
-* A *tick* is a step in which time passes.
-* A *widened* model rounds its durations to a coarse tick. Real times are computed afterwards.
-* A *program* is a node that runs asyncio code.
-* A *hang* is a violation in which something never happens.
+A *program* is a node that runs asyncio code. A *hang* is a violation in which something never
+happens.
 """
 
 from __future__ import annotations

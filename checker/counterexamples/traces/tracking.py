@@ -1,4 +1,4 @@
-"""Follow each message of a trace from its send to its *fate*, such as delivered or lost.
+"""Follow each message of a trace from its send to its fate, such as delivered or lost.
 
 Pages, diagrams and `--json` show the result. States do not identify individual messages, so the
 channels are compared before and after each step.

@@ -1,8 +1,8 @@
 """Give real times to a trace that a search found with rounded durations.
 
-A *widened* model rounds its durations to a coarse clock tick, so its ticks say little about when a
-step happens. They are merged into the step that follows them, and `timing.solve` computes the times
-from the exact durations.
+The ticks of a widened model are coarse, so they say little about when a step happens. They are
+merged into the step that follows them, and `timing.solve` computes the times from the exact
+durations.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Describe what a step has changed, for the lines of a counterexample's trace.
 
-A state is a tuple of *slots*, such as one node or one channel. These functions compare the old and
-the new value of a slot.
+These functions compare the old and the new value of a slot.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Describe how a step changed the attributes of a node, for the lines of a trace.
 
 The node's old and new states are separate copies, which do not record which object became which. So
-both are walked together. An object's *home* is the attribute path at which the walk first meets it.
+both are walked together. An object's home is the attribute path at which the walk first meets it.
 Objects with the same home count as the same.
 
 A *shared* object has several paths, such as `peers['a']` and `leader`. Any of them would be a

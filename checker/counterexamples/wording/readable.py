@@ -4,8 +4,7 @@ These texts must never be stored or compared. Traces and JSON use the fixed form
 `nodes/objects/text.py` and `model/support/text.py` instead.
 
 A mutable object arrives as a frozen copy made of nested tuples, called a *form*. Within it, a
-`Term` encodes a value and a `Record` an object. If several attributes refer to one object, it is
-printed in full at only one of them, its *home*.
+`Term` encodes a value and a `Record` an object.
 """
 
 from __future__ import annotations

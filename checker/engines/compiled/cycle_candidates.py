@@ -1,8 +1,7 @@
 """Speed up the search for cycles in the state graph, by ruling out edges that cannot lie on one.
 
-A state is a tuple of *slots*, such as nodes and channels. Each edge has a *patch*: the memoized
-effect of its step, which changes a few slots. Around a cycle, every slot returns to its old value.
-So a patch can lie on a cycle only if other patches can undo each of its changes, which the
+Each edge has a patch, which changes a few slots. Around a cycle, every slot returns to its old
+value. So a patch can lie on a cycle only if other patches can undo each of its changes, which the
 memo tables alone can tell.
 
 Patches that fail this test are removed until a fixed point is reached. Usually none remains,

@@ -1,10 +1,9 @@
 """Check the compiled engine's shortcuts against direct execution of every step (`--debug`).
 
-A step declares the *slots* (parts of the state) that it accesses, as its *footprint*. The engine
-memoizes the step's effect by those slots, which is wrong if the step depends on anything else. A
-model may also give *hints* for partial-order reduction, and a wrong hint makes the reduction
-unsound. So in every state, the memo tables and the hints are compared with `fire`, which defines
-what a step does.
+The engine memoizes a step's effect by the slots of its footprint, which is wrong if the step
+depends on anything else. A model may also give *hints* for partial-order reduction, and a wrong
+hint makes the reduction unsound. So in every state, the memo tables and the hints are compared with
+`fire`, which defines what a step does.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """A variant of the compiled search that renumbers counters, so that the states are finitely many.
 
-A `Renumbering` (`checker/engines/normal_form.py`) rewrites a state to a *normal form*, which may
+A `Renumbering` (`checker/engines/normal_form.py`) rewrites a state to a normal form, which may
 record only that two numbers are far apart. After a step brings them closer, they may or may not
 still be far apart. So one step can have several successors.
 
-Native code finds one successor, a *candidate*, for each enabled step. If its numbers changed, this
-module replaces it by all its normal forms.
+Native code finds one candidate for each enabled step. If its numbers changed, this module replaces
+it by all its normal forms.
 
 Each state records the *mapping* of old to new numbers that produced it, since the step alone does
 not identify the state. Counterexamples are replayed with exact numbers, and need no mappings.

@@ -1,9 +1,8 @@
 """Hold what the compiled engine's breadth-first search (BFS) has found so far.
 
 That is the visited set, each state's parent and incoming step, the edges, and the violations.
-States are numbered in order of discovery. The visited set keeps only their hashes (*fingerprints*),
-so a state is recovered by replaying its path. Most of the data is in append-only *logs*, which can
-*spill* to disk.
+States are numbered in order of discovery. The visited set keeps only their fingerprints, so a state
+is recovered by replaying its path. Most of the data is in logs, which can spill to disk.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Check that a bundled protocol stops taking steps once the environment has made its moves.
 
-The compiled and Spark engines use this for *scenarios*, the models of the bundled protocols.
-Termination fails if there is a fair cycle of protocol steps.
+The compiled and Spark engines use this for scenarios. Termination fails if there is a fair cycle of
+protocol steps.
 
 To halve its memory, the search of a scenario keeps neither the states' values nor the step of each
 edge. So each engine first finds the few states that may lie on a cycle. Only those states are

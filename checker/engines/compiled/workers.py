@@ -1,4 +1,4 @@
-"""A thread pool for the search's native functions (*kernels*), which release the GIL.
+"""A thread pool for the search's kernels, which release the GIL.
 
 A thread that waits for a result helps with queued work meanwhile.
 """

@@ -8,4 +8,7 @@ meeting the property.
 * `graph.py` finds the SCCs in Python. The compiled engine finds them in its own arrays.
 * `lasso.py` builds the shortest counterexample.
 * `early_cycles.py` checks a part of the graph, while a search runs or after it was stopped.
+
+Steps are grouped into *fairness classes*, such as the deliveries on one channel. A *lasso* is a
+path followed by a cycle that repeats forever.
 """

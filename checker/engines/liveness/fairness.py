@@ -1,8 +1,7 @@
 """Define which cycles of a state graph are fair, and so can refute a liveness property.
 
-Steps are grouped into *fairness classes*, such as the deliveries on one channel.
-
-* Weak fairness: a class that is enabled in every state of a cycle must be taken in the cycle.
+* Weak fairness: a fairness class that is enabled in every state of a cycle must be taken in the
+  cycle.
 * Fair loss: a cycle that loses a message must also deliver it.
 * A *transient* step may happen only finitely often, so it is on no fair cycle. It is treated as the
   loss of a message that is never delivered.

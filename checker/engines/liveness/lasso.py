@@ -1,8 +1,8 @@
 """Find a shortest counterexample to a liveness property: a path, then a cycle that repeats.
 
-This is a *lasso*, and its path is the *stem*. The cycle must be fair in two ways. It must take each
-*fairness class* (a group of steps) that is enabled in all its states: *weak fairness*. And it must
-deliver each message that it loses: *fair loss*.
+The lasso's path is its *stem*. The cycle must be fair in two ways. It must take each fairness class
+that is enabled in all its states: *weak fairness*. And it must deliver each message that it loses:
+*fair loss*.
 
 An exact search finds the shortest weakly fair cycle. It is exponential at worst, so it has a work
 limit. If it exceeds the limit, or its cycle breaks fair loss, a greedily built cycle is used

@@ -1,8 +1,8 @@
 """Define the types with which all engines tell `lasso.py` where to seek a liveness violation.
 
 An infinite counterexample needs a fair cycle, so the search covers only the strongly connected
-components (SCCs) that have one. A *fairness class* is a group of steps. If a class is enabled all
-along a cycle, the cycle is fair only if it takes a step of that class.
+components (SCCs) that have one. If a fairness class is enabled all along a cycle, the cycle is fair
+only if it takes a step of that class.
 """
 
 from __future__ import annotations

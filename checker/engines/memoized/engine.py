@@ -1,16 +1,16 @@
 """Explore all states of a model breadth first, in Python, with cached step results.
 
 This engine needs no NumPy and no batches, which makes it the fastest for small and mid-size models.
-It finds the same states in the same order as the plain search in `checker/engines/reference.py`. A
-state is a *row*, with one value id per *slot* (state variable). Three things save time:
+It finds the same states in the same order as the plain search in `checker/engines/reference.py`.
+Three things save time:
 
 * Each step's results are cached in the tables of `memo_tables.py`.
 * In most new states, a predicate is checked only if the last step may have changed a slot that it
   reads. The previous state has passed the other predicates.
 * The inner loop runs as native code, if the extension is built.
 
-At given numbers of states (*thresholds*), a callback may stop this search and *hand over* to a
-search with partial-order reduction, or to the compiled engine.
+At each threshold, a callback may stop this search and hand over to a search with partial-order
+reduction, or to the compiled engine.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Compute the successors of states in pure Python, running each step once per distinct input.
 
-A state is a *row*, with one value id per *slot* (state variable). An *action*, such as a handler
-call or a fault, has one step for each outcome. Its *footprint* is the set of slots that it
-accesses.
+An *action*, such as a handler call or a fault, has one step for each outcome.
 
 Three kinds of table, filled on demand, give a row's successors:
 

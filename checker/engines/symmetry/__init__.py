@@ -1,8 +1,9 @@
 """Explore only one of the states that differ just by a renaming of interchangeable nodes.
 
-This is symmetry reduction. The set of all renamings of a state or an input is its *orbit*. Every
-renaming is a sequence of swaps of adjacent names (`renaming.py`). The reduction is sound if a
-renamed state behaves like the original and has the same properties. That is verified, not assumed:
+This is symmetry reduction. A renamed value is an *image*. The set of all renamings of a state or an
+input is its *orbit*. Every renaming is a sequence of swaps of adjacent names (`renaming.py`). The
+reduction is sound if a renamed state behaves like the original and has the same properties. That is
+verified, not assumed:
 
 * `structure.py` checks that each swap preserves the initial nodes, links, moves and budgets.
 * `handlers.py` and `predicates.py` run user code on the whole orbit of each new input. A swapped

@@ -1,8 +1,7 @@
 """Compute one key for all states that differ only by a renaming of interchangeable nodes.
 
-Symmetry reduction stores this *canonical* key in the visited set. A renamed value is an *image*,
-and all images of a value form its *orbit*. Each value of a *slot* (state variable) has an id, so
-renaming takes only table lookups.
+Symmetry reduction stores this *canonical* key in the visited set. Each value of a slot has an id,
+so renaming takes only table lookups.
 
 If there are few renamings, all are tried, and the least result is the key. Otherwise the nodes are
 sorted by a weight that reflects their role in the state. After a tie, equivalent states may get

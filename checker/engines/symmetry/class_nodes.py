@@ -1,7 +1,7 @@
 """Swap two node names inside a user's mutable objects, for symmetry reduction.
 
 The search stores these objects frozen: a node as a *snapshot*, and a message as a *packet*. Both
-hold a *form*, which encodes the object as nested tuples. A renamed value is called an *image*.
+hold a *form*, which encodes the object as nested tuples.
 """
 
 from __future__ import annotations

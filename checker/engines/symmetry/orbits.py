@@ -1,7 +1,7 @@
 """Verify that renaming nodes in a function's input renames them in its result.
 
 Symmetry reduction is sound only if the user's code has this property. Each new input is tested with
-its whole *orbit*, the set of all its renamings. A renamed value is called an *image*.
+its whole orbit.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Verify during a search that properties treat interchangeable nodes alike.
 
-Symmetry reduction needs this. Each predicate is wrapped, so that it tests whether all renamings of
-a new input (its *orbit*) give the same result.
+Symmetry reduction needs this. Each predicate is wrapped, so that it tests whether all inputs in the
+orbit of a new input give the same result.
 
 Testing every input would be slow. So values that look the same to the predicates form a *class*,
 and each combination of classes is tested once. This assumes that two values which look the same

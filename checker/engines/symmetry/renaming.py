@@ -1,7 +1,6 @@
 """Swap two node names throughout an immutable value, for symmetry reduction.
 
-The result is called the value's *image*. Values that cannot be safely copied are *opaque*, and are
-left as they are.
+Values that cannot be safely copied are *opaque*, and are left as they are.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Verify that swapping two node names maps a network to itself, and apply the swap to states.
 
-Symmetry reduction needs both. Every link, move, fault budget, *slot* (state variable) and initial
-state must have a counterpart with the names swapped, its *image*.
+Symmetry reduction needs both. Every link, move, fault budget, slot and initial state must have its
+image in the network.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Test a user's `Network` with random runs, one for each seed, on random or given graphs.
+"""Hunt a user's `Network` on random or given graphs.
 
-This is called a *hunt*. A run depends only on the settings and its seed, so any process can take
-any seed. Begin reading at `GraphHunter.one_run`. It takes the *fast path*, which builds each step
-on first use instead of compiling the whole model. Imports go down this list:
+A run depends only on the settings and its seed, so any process can take any seed. Begin reading at
+`GraphHunter.one_run`. It takes the *fast path*, which builds each step on first use instead of
+compiling the whole model. Imports go down this list:
 
     search.py          counts the runs, and makes the result
     graph_hunter.py    turns a seed into a run, and a failing run into a finding (`findings.py`)
@@ -27,4 +27,10 @@ To support a new kind of fault from the compiler, add:
 * a probe in `tests/support/probes.py`, without which a test fails.
 
 With a `latency`, all times are whole microseconds since the start of the run.
+
+A *lapse* is a time in which an `eventually_always` property is false. A *position* is a number of
+steps. The *guards* are the purity checks of an exhaustive search. *Live* nodes are the ordinary
+objects that handlers change in place.
+
+A costly property is *thinned* in a large network: it is checked only every few steps.
 """

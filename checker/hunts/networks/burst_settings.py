@@ -1,9 +1,8 @@
 """Plan the random runs that repeat one action until a buffer or table in the user's code is full.
 
-Such a repetition is a *burst*, and the buffer's size is a *limit*. A library such as `pubsub` also
-sets *bounds* on a run, for example on the number of events, and their defaults are too small for a
-burst. So a run with bursts passes larger bounds to the model's function. They are ordinary
-parameters, so its trace replays as usual.
+A library such as `pubsub` also sets *bounds* on a run, for example on the number of events, and
+their defaults are too small for a burst. So a run with bursts passes larger bounds to the model's
+function. They are ordinary parameters, so its trace replays as usual.
 """
 
 from __future__ import annotations

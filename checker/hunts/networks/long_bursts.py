@@ -1,8 +1,7 @@
 """Find overflows of large queues in a user's network, by repeating a move about a thousand times.
 
-Such a repetition is a *long burst*, and its `Recipe` lists the moves. Most recipes fill no queue.
-So a *survey* first probes many recipes with a few repeats each. It keeps some of those that make a
-node's data grow.
+The `Recipe` of a long burst lists its moves. Most recipes fill no queue. So a *survey* first probes
+many recipes with a few repeats each. It keeps some of those that make a node's data grow.
 
 Each block of consecutive seeds shares one survey, which is the same in every process.
 A failing burst is shrunk by rerunning it with fewer repeats.

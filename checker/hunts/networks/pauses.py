@@ -1,9 +1,8 @@
 """Choose the long pauses of a random test run, in which timers fire but no fault or move occurs.
 
-A *move* is an action of the environment, such as a link failure. Some bugs appear only after a long
-uptime. For example, a node that restarts its sequence number is ignored for as long as it had been
-up. That is harmless after three beacons, but misses a deadline after 300. Timers that back off and
-entries that expire also need time.
+Some bugs appear only after a long uptime. For example, a node that restarts its sequence number is
+ignored for as long as it had been up. That is harmless after three beacons, but misses a deadline
+after 300. Timers that back off and entries that expire also need time.
 
 So some pauses last 8 to 512 timer periods. A period's length comes from the timers that run when it
 begins, so periods grow with a timer that doubles: from 0.1 s to seven minutes in twelve periods.

@@ -1,4 +1,4 @@
-"""Hold the settings of a hunt (a series of random test runs), and build a network for each run.
+"""Hold the settings of a hunt, and build a network for each run.
 
 The user's model is a function from a graph to a `Network`. It may *refuse* a random graph by
 raising ValueError or AssertionError. Another graph is then drawn.

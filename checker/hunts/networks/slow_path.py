@@ -1,4 +1,4 @@
-"""Make random test runs on a compiled model of one graph, as part of a larger test (a *hunt*).
+"""Make random test runs on a compiled model of one graph, as part of a hunt.
 
 Most runs (`FastRun`) execute the network directly. Compiling it is slower, but has two uses:
 

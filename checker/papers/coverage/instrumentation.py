@@ -2,7 +2,7 @@
 
 The copies serve to measure coverage and to plant deliberate bugs. They keep the original file names
 and line numbers, and `substitution.py` makes them call each other. This module also finds the
-functions that a protocol can call, and parses *tags*: the comments that cite a pseudocode line.
+functions that a protocol can call, and parses tags.
 """
 
 from __future__ import annotations

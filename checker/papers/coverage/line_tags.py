@@ -1,7 +1,7 @@
 """Find the pseudocode lines that a step of a protocol executes, so that traces can cite them.
 
-The step is run again under `sys.settrace`. A *tag* is a comment such as `# l.16 | WN23 l.22`: its
-Python line implements line 16 in the original paper, and line 22 in the journal version, WN23.
+The step is run again under `sys.settrace`. The tag `# l.16 | WN23 l.22` says that its Python line
+implements line 16 in the original paper, and line 22 in the journal version, WN23.
 `Protocol.margin` names the paper whose numbers are cited.
 """
 

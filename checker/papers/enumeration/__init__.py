@@ -1,7 +1,7 @@
 """Generate every publish/subscribe scenario up to a given size, for `--enumerate`.
 
-A scenario is a network of brokers and clients, with a few moves such as a migration. Scenarios that
-differ only by renaming are generated once.
+A scenario's forest of brokers is its *overlay*. Scenarios that differ only by renaming are
+generated once.
 
 * `generator` encodes the scenarios as a SAT problem, and backtracks over its solutions.
 * `constraints` adds the user's `--where` expressions to that problem.

@@ -1,7 +1,6 @@
 """Decide whether some execution can perform all the moves of a generated scenario.
 
-A move is an action of the environment, such as a link failure. Whether a move is enabled depends
-only on the forest of brokers (the *overlay*), and on the clients' links and filters. So a
+Whether a move is enabled depends only on the overlay, and on the clients' links and filters. So a
 depth-first search over just that part of the state suffices, and messages are ignored.
 """
 

@@ -1,7 +1,7 @@
 """Define the scenarios that `--enumerate` generates, and recognize duplicates among them.
 
-A scenario is a forest of brokers (the *overlay*) with clients, events and a few moves, such as a
-link failure. A `Candidate` is a scenario with indices in place of names.
+These scenarios have an overlay, clients, events and a few moves. A `Candidate` is a scenario with
+indices in place of names.
 
 Two scenarios are isomorphic if they differ only in the names of brokers, clients, filters, events
 and moves. Of isomorphic scenarios, only the lexicographically least is kept. It is called

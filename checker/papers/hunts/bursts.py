@@ -1,7 +1,6 @@
 """Make random test runs that repeat one move until a size limit in the user's protocol is reached.
 
-A *move* is an outside action, such as publishing. A *burst* of them can fill a buffer or wrap a
-counter, which a usual run never does. It has four parts:
+A burst can fill a buffer or wrap a counter, which a usual run never does. It has four parts:
 
 1. An *obstacle*, such as a subscriber that is away, keeps the network from clearing its backlog.
 2. The move is repeated.

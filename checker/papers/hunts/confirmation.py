@@ -3,8 +3,7 @@
 Random runs use a separate, faster executor. So a failing run is shrunk to a small scenario, and its
 steps are translated to that scenario's compiled model. If the run never became quiescent, the model
 is searched for a fair cycle: an endless loop that starves no step. This module also tests whether
-the scenario still fails with another version of the protocol, such as the *base*: the protocol
-without the user's changes.
+the scenario still fails with another version of the protocol, such as the base.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Format the comparison of two protocols' traffic as sentences and table rows.
 
-The protocols are a user's changed version (the variant) and the original (the base). A *pair* is
-one run of each with the same moves. `search --cost` and the report of a sweep both use this module.
+The protocols are a variant and its base. `search --cost` and the report of a sweep both use this
+module.
 """
 
 from __future__ import annotations

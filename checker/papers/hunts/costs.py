@@ -1,10 +1,8 @@
 """Estimate how much more traffic a changed protocol sends than the original, with error margins.
 
-The data are *pairs*: one run of the changed protocol (the variant) and one of the original (the
-base), with the same moves. The relative change is the ratio of the two totals, since a mean of
-ratios would overweight tiny runs. Its confidence interval comes from the jackknife, which leaves
-out one pair at a time. The usual formula (the delta method) is too narrow for a few pairs of skewed
-data.
+The data are pairs. The relative change is the ratio of the two totals, since a mean of ratios would
+overweight tiny runs. Its confidence interval comes from the jackknife, which leaves out one pair at
+a time. The usual formula (the delta method) is too narrow for a few pairs of skewed data.
 
 The summary is JSON, so that `search` and the report of a sweep print the same figures.
 """

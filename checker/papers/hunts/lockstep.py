@@ -1,9 +1,9 @@
 """Make random test runs in which different protocols face the same situations.
 
-One seed gives every protocol the same races and the same *moves*: outside actions, such as link
-failures. A usual run cannot do that. It picks each step at random, so one more message changes all
-that follows. Here messages travel in *pulses*. In each pulse, the seed makes some links slow, and
-the other links deliver their waiting messages.
+One seed gives every protocol the same races and the same moves. A usual run cannot do that. It
+picks each step at random, so one more message changes all that follows. Here messages travel in
+*pulses*. In each pulse, the seed makes some links slow, and the other links deliver their waiting
+messages.
 
 Some properties apply only when the network is quiescent, which is rarer if a protocol sends more.
 To be fair, they are checked only at pauses (*rests*) that the seed chooses.

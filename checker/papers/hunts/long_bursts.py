@@ -1,9 +1,8 @@
 """Make test runs that repeat one move about a thousand times, to overflow a large queue or counter.
 
-These *long bursts* test a user's changed version (a *variant*) of a publish/subscribe protocol.
-Each has the fewest nodes, one kind of move, no losses, and hardly any races. So the published
-protocol usually passes, and only the length of a failing run needs shrinking.
-`checker/hunts/long_bursts.py` chooses the lengths.
+These long bursts test a user's variant. Each has the fewest nodes, one kind of move, no losses, and
+hardly any races. So the published protocol usually passes, and only the length of a failing run
+needs shrinking. `checker/hunts/long_bursts.py` chooses the lengths.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Count the traffic of a changed protocol (the variant) and the original (the base) in equal runs.
+"""Count the traffic of a variant and its base in pairs of equal runs.
 
 The same seed would not give both the same moves, such as link failures, since one more message
 changes all later random choices. So the base draws the moves, the variant repeats them, and each
 move waits until the network is quiescent. The cost of races and losses is therefore not measured.
 
-The two runs of a seed are a *pair*. A pair *drops out* if either run violates a property, since a
-protocol that loses events would look cheap.
+A pair *drops out* if either run violates a property, since a protocol that loses events would look
+cheap.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Make a random run for `--regressions`, which reports only failures caused by a user's change.
 
-A failure is *inherited* if the unchanged protocol (the *base*) has it too. It ends the run early,
-and may hide a regression. The published protocols fail in nearly every long run, so:
+An inherited failure ends the run early, and may hide a regression. The published protocols fail in
+nearly every long run, so:
 
 * The user's code counts as tested only up to the last point where all properties were checked.
 * If the failure leaves the network intact, the run goes on without checking the failed property.

@@ -1,4 +1,4 @@
-"""Run the seeds of a *hunt*, a series of random tests, on one of the papers' protocols.
+"""Run the seeds of a hunt on one of the papers' protocols.
 
 If the user has changed the protocol, `--regressions` ignores failures that the original has too.
 """

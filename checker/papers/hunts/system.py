@@ -1,4 +1,4 @@
-"""Load a *hunt*, a series of random test runs, from the user's options.
+"""Load a hunt from the user's options.
 
 The hunt is wrapped as a `System`, so that results and pytest can describe it like a single model.
 """

@@ -14,4 +14,8 @@ Counters that a user adds need no test, since the search treats them symbolicall
 
 Read `numbers.py` and `names.py` first, which replace the numbers and names in a value. Then read
 `form.py` for the rules, and `premises.py` and `observers.py` for the tests.
+
+An event is *finished* once it remains only in the nodes' *records* of past events, such as the
+field `received`. *Opaque* events are stand-ins that refuse any use which could tell two names
+apart.
 """

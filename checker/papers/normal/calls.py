@@ -1,7 +1,7 @@
 """Run each distinct handler call of a search once, and record its input and result.
 
-The search merges similar states, which is sound only under assumptions (*premises*) about the
-handlers. `premises.py` tests those assumptions on the recorded calls.
+The search merges similar states, which is sound only under premises about the handlers.
+`premises.py` tests those premises on the recorded calls.
 """
 
 from __future__ import annotations

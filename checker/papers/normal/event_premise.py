@@ -1,12 +1,10 @@
 """Test that a handler depends neither on finished events nor on the name of an event.
 
-An *event* is a published message. It is *finished* once it remains only in the nodes' *records* of
-past events, such as the field `received`. The search then erases the event and reuses its name, so
-that the states stay finite. That is sound only if no handler can tell the difference.
+An *event* is a published message. The search erases a finished event and reuses its name, so that
+the states stay finite. That is sound only if no handler can tell the difference.
 
-The test repeats a handler call with *opaque* events: stand-ins that refuse any use which could tell
-two names apart. It also adds one opaque event to each record, in place of the erased events. The
-handler must react as before.
+The test repeats a handler call with opaque events. It also adds one opaque event to each record, in
+place of the erased events. The handler must react as before.
 """
 
 from __future__ import annotations

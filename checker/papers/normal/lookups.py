@@ -1,7 +1,7 @@
 """Collect the plain values that a handler call uses, to detect lookups such as `e in {"e8"}`.
 
-To test that a handler ignores the names of events, it is given *opaque* stand-ins, which notice
-each comparison. But `e in {"e8"}` never compares e with "e8", since the hashes differ. The stand-in
+To test that a handler ignores the names of events, it is given opaque stand-ins, which notice each
+comparison. But `e in {"e8"}` never compares e with "e8", since the hashes differ. The stand-in
 notices only that it is hashed, which also happens in the harmless `sorted({*events, e})`. So a call
 that has hashed a stand-in is rerun under a trace function. That collects the values which the code
 can reach, to be searched for names such as "e8". Collecting too many is safe.

@@ -1,8 +1,8 @@
 """Test that a user's own properties give the same answer for all states that the search merges.
 
 A `Reduction` merges states that differ only in a detail, such as the names of brokers. Only one of
-the merged states is checked, so a property must not depend on that detail. This is the reduction's
-*premise*. Each test repeats a recorded call of the property with the detail changed.
+the merged states is checked, so a property must not depend on that detail. Each test repeats a
+recorded call of the property with the detail changed.
 """
 
 from __future__ import annotations

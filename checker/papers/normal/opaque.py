@@ -1,5 +1,4 @@
-"""Define the base class of *opaque* values: stand-ins for events, which detect a handler that
-depends on an event's name.
+"""Define the base class of opaque events, which detect a handler that depends on an event's name.
 
 The search reuses the names of old events, which is sound only if no handler inspects a name. An
 opaque value refuses such inspection. If a handler returns the same result with opaque events, it

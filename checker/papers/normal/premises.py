@@ -1,8 +1,8 @@
 """Test that the handlers behave alike in all the states that a search has merged.
 
-A `Reduction` merges states that differ only in a detail, such as the names of brokers. Its
-*premise* is that no handler depends on that detail. Each test repeats a handler call of the search
-with the detail changed, and expects the same reaction.
+A `Reduction` merges states that differ only in a detail, such as the names of brokers. Its premise
+is that no handler depends on that detail. Each test repeats a handler call of the search with the
+detail changed, and expects the same reaction.
 """
 
 from __future__ import annotations

@@ -9,8 +9,8 @@ are about a simplified model, and are reported only if the real handlers match i
 The proofs use small inputs that reach every case of the bundled handlers. A user's changed handlers
 may have further cases, such as a full queue. So their best verdict is `unknown`.
 
-*Readings* are interpretations of ambiguous pseudocode. Two protocols share a proof if they have the
-same handlers and agree on the readings that the proof used.
+Two protocols share a proof if they have the same handlers and agree on the readings that the proof
+used.
 """
 
 from __future__ import annotations

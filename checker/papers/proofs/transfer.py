@@ -1,10 +1,9 @@
 """Decide whether a theorem about a simplified model of a protocol applies to its real handlers.
 
-The theorems of `unbounded/` are about that model, the *abstract protocol*. The handlers are
-compared with it twice: in small scenarios, and in single steps for all sequence numbers. These
-comparisons are accepted as evidence for the bundled handlers, from which the model was derived.
-They are not enough for modified handlers: a queue that keeps only five events would pass both
-comparisons.
+The theorems of `unbounded/` are about that model, the abstract protocol. The handlers are compared
+with it twice: in small scenarios, and in single steps for all sequence numbers. These comparisons
+are accepted as evidence for the bundled handlers, from which the model was derived. They are not
+enough for modified handlers: a queue that keeps only five events would pass both comparisons.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Validate the messages, node classes and properties that a user adds to a bundled protocol.
-
-The user's protocol is a *variant*, and the bundled one is its *base*.
-"""
+"""Validate the messages, node classes and properties that a user adds to a bundled protocol."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Hash a user's functions, to tell whether a changed protocol (a variant) is still the same.
+"""Hash a user's functions, to tell whether a variant is still the same.
 
 The hash covers their bytecode, and the values and functions that they refer to. Hashing source
 files would not do: a function may come from a notebook, close over a parameter, or use a constant

@@ -1,8 +1,8 @@
 """Tell cheaply whether a user's changes to a protocol made any difference in one run.
 
-The user's *variant* replaces some functions of a bundled protocol, its *base*. Each call of a
-replacement is recorded, and later repeated on the original function. If all results agree, as they
-often do, the base would have made the same run. That test costs much less than running the base.
+Each call of a function that the variant replaces is recorded, and later repeated on the original
+function. If all results agree, as they often do, the base would have made the same run. That test
+costs much less than running the base.
 """
 
 from __future__ import annotations

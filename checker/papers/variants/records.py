@@ -1,4 +1,4 @@
-"""Validate the message and node classes that a user adds to a bundled protocol (a *variant*).
+"""Validate the message and node classes that a variant adds to a bundled protocol.
 
 A class is refused if the checker could not store, copy or compare its instances.
 """

@@ -1,4 +1,4 @@
-"""Declare, load and pickle a *variant*: a bundled protocol with a user's changes."""
+"""Declare, load and pickle a variant."""
 
 from __future__ import annotations
 

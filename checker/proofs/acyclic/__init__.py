@@ -39,17 +39,17 @@ exception counts only if it arises on plain values too, and outside the prover's
 
 `premises.py` lists the keywords, hooks and moves that this covers. Any other prevents a proof.
 
-A *skeleton* is the shape of a state, without its integers and node names (`skeletons.py`). Each
-event runs on each skeleton, for each way in which their names can coincide. A table of neighbours
-has unboundedly many skeletons, so a step is left out if it names more than `peers` other nodes.
-Names that all nodes know do not count, but those that an injected message or a restart may bring
-always do. If no step was left out, the property is proved. Otherwise it holds until an omitted step
-occurs.
+A *skeleton* is the shape of a state or message, without its integers and node names
+(`skeletons.py`). Each event runs on each skeleton, for each way in which their names can coincide.
+A table of neighbours has unboundedly many skeletons, so a step is left out if it names more than
+`peers` other nodes. Names that all nodes know do not count, but those that an injected message or a
+restart may bring always do. If no step was left out, the property is proved. Otherwise it holds
+until an omitted step occurs.
 
-Why are all paths of a handler covered?
----------------------------------------
-A handler runs on symbolic values, which record each comparison (`symbols.py`). Z3 supplies inputs
-until the recorded paths cover all inputs. That is sound if the handler learns nothing unrecorded:
+Why are all paths of a handler covered? --------------------------------------- A handler runs on
+*symbols*, which stand for any integer or node name, and record each comparison (`symbols.py`). Z3
+supplies inputs until the recorded paths cover all inputs. That is sound if the handler learns
+nothing unrecorded:
 
 * An operation with no Z3 term restricts the path to the number's present value.
 * Node names can only be compared. A literal name in the code becomes a constant.

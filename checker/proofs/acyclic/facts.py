@@ -1,12 +1,11 @@
 """Guess invariants of node states and messages, for the proof that routes form no loops.
 
-A *skeleton* is the shape of a state or message, without its integers and node names. Its `Facts`
-start as all the guesses (*templates*) that fit one example, such as "this integer is at most that
-one". Each counterexample weakens them.
+A skeleton's `Facts` start as all the guesses (*templates*) that fit one example, such as "this
+integer is at most that one". Each counterexample weakens them.
 
 Facts compare the items of a *vector*. It holds 0, the skeleton's integers, each node name's
-position in sorted order, and those nodes' ranks. A *rank* is a tuple that must fall along a route.
-Its first item is -1 for the destination, 1 for an unranked node, and otherwise 0.
+position in sorted order, and those nodes' ranks. A rank's first item is -1 for the destination, 1
+for an unranked node, and otherwise 0.
 """
 
 from __future__ import annotations

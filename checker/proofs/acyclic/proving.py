@@ -1,9 +1,9 @@
 """Try to prove each `acyclic` property of a model: that next hops never form a loop.
 
-`prove_model` guesses *ranks* (measures that fall along a route) from random runs, and tries an
-induction with each. The induction covers only steps that involve at most `peers` other nodes. So
-`peers` is increased until all steps are covered or a limit is reached. Finally, a short search for
-a real loop cross-checks the answer (the *second opinion*).
+`prove_model` guesses ranks from random runs, and tries an induction with each. The induction covers
+only steps that involve at most `peers` other nodes. So `peers` is increased until all steps are
+covered or a limit is reached. Finally, a short search for a real loop cross-checks the answer (the
+*second opinion*).
 """
 
 from __future__ import annotations

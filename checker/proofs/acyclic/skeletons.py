@@ -1,9 +1,8 @@
 """Split a node's state or a message into its shape, integers and node names, and rebuild it.
 
-The shape is called a *skeleton*: `{"n07": (4, True)}` has the skeleton "a dict from name 0 to an
-integer and True". The proof that routes form no loops treats each skeleton separately. A protocol
-has few skeletons, so the user need declare no types. A skeleton also shows facts such as "the next
-hop is in the table".
+For example, `{"n07": (4, True)}` has the skeleton "a dict from name 0 to an integer and True". The
+proof that routes form no loops treats each skeleton separately. A protocol has few skeletons, so
+the user need declare no types. A skeleton also shows facts such as "the next hop is in the table".
 """
 
 from __future__ import annotations

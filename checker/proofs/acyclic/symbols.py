@@ -1,6 +1,6 @@
 """Symbolic integers and node names, for the proof that routes form no loops.
 
-A handler runs on these *symbols*, `Int` and `Text`, instead of real values. Each has a concrete
+A handler runs on these symbols, `Int` and `Text`, instead of real values. Each has a concrete
 value, and records the comparisons that depend on it. Z3 then finds inputs for the other branches.
 Within a string, a symbolic name is a *mark*: a placeholder that no code mentions.
 

@@ -1,4 +1,4 @@
-"""Check a user's protocol exhaustively on every graph of a small size, which is a *scope*.
+"""Check a user's protocol exhaustively on every graph of a scope.
 
 * `groups.py` forms *groups* of graphs that can share one search.
 * `search.py` runs an ordinary check on each group.

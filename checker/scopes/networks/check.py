@@ -1,7 +1,4 @@
-"""Check a model on every graph of some sizes (`check --nodes`), with one verdict per property.
-
-All graphs of one size are a *scope*. Graphs that share one search are a *group*.
-"""
+"""Check a model on every graph of some sizes (`check --nodes`), with one verdict per property."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Replay a counterexample on a single graph, so that the stored trace needs only that graph.
 
-The counterexample comes from a search of all graphs of one size, a *scope*. That search lets only a
-few moves (such as link changes) overlap, and has extra `RENEW` steps that allow the next few. The
-replay drops the `RENEW` steps. Every other step also exists in the ordinary network.
+The counterexample comes from the search of a scope. That search lets only a few moves (such as link
+changes) overlap, and has extra `RENEW` steps that allow the next few. The replay drops the `RENEW`
+steps. Every other step also exists in the ordinary network.
 """
 
 from __future__ import annotations

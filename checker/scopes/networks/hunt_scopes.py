@@ -1,6 +1,4 @@
-"""Add exhaustive checks of small graphs to a *hunt*, the random testing of a user's model.
-
-A *scope* is all graphs of one size, and the *ladder* checks ever larger scopes.
+"""Add exhaustive checks of small graphs to a hunt of a user's model.
 
 The checks keep two rules of a hunt. They start only from connected graphs. And the model's
 `at_most` limits the moves, such as link changes: a failure that needs more moves is only a warning.

@@ -1,10 +1,9 @@
-"""Schedule the searches when a model is checked on all graphs of one size (a *scope*).
+"""Schedule the searches of a scope's groups.
 
-Graphs that share a search form a *group*. One group may have infinitely many states while the next
-fails in three steps. So each group first gets 1,000 states, those still *open* (not fully explored)
-get 16,000, and so on. A search cannot pause, so each round starts afresh, but the steep growth
-keeps the repeated work small. Limits count states, not seconds, so results do not depend on the
-machine.
+One group may have infinitely many states while the next fails in three steps. So each group first
+gets 1,000 states, those still open get 16,000, and so on. A search cannot pause, so each round
+starts afresh, but the steep growth keeps the repeated work small. Limits count states, not seconds,
+so results do not depend on the machine.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Load a user's model for `check --nodes`, which searches every graph of the given sizes.
 
-A *scope* (`GraphScope`) is all graphs of one size, with bounds on moves such as link changes.
+A `GraphScope` holds one size, with bounds on moves such as link changes.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Check that the search of asyncio programs merges only states that really are equal.
 
 This is the *audit*. It runs live programs on random inputs, in lockstep with the search's states,
-and compares the two after each step. A program's *history* is its sequence of inputs. The search
-restores a state by replaying the first history that reached it. The live program has a random
-history, so the comparison tests that both histories lead to the same state.
+and compares the two after each step. The search restores a state by replaying the first history
+that reached it. The live program has a random history, so the comparison tests that both histories
+lead to the same state.
 
-The search's clock returns *stand-ins*: objects that act like floats but hide the absolute time. The
-audit also repeats histories with real floats.
+The search's clock returns stand-ins, which hide the absolute time. The audit also repeats histories
+with real floats.
 
 A garbage collection during an execution could finalize a suspended task, so `COPIES.uncollected`
 postpones collections.

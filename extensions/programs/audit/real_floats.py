@@ -1,10 +1,9 @@
 """Test whether a program behaves differently when its clock returns real floats.
 
-In a search, a clock reading is a *stand-in*: an object that acts like a float but hides the
-absolute time, so that states can repeat. Some code silently treats a stand-in differently, such as
-a C serializer with a fallback for unknown types. To catch that, the audit replays a program's
-inputs with both kinds of reading, and compares the sends and the final states. This test does not
-rely on `programs/runtime/time/detection.py`.
+In a search, a clock reading is a stand-in that hides the absolute time, so that states can repeat.
+Some code silently treats a stand-in differently, such as a C serializer with a fallback for unknown
+types. To catch that, the audit replays a program's inputs with both kinds of reading, and compares
+the sends and the final states. This test does not rely on `programs/runtime/time/detection.py`.
 """
 
 from __future__ import annotations

@@ -1,16 +1,14 @@
 """Decide which values the checker tries when a program asks for a random value (a *draw*).
 
 A really random value would test only one case, and would differ when the step is repeated. Trying
-every value is possible only for small ranges. So a draw is one of three kinds. The first two are
-*choices*: the checker runs the step once for each option.
+every value is possible only for small ranges. So a draw is one of three kinds.
 
 * A small range, such as `randrange(6)`, is a choice among all its values.
 * A real number, or a wider range, is a choice between its two extremes. This adds nothing to the
   state, so a loop with jitter still returns to a known state.
-* An identifier gets a *fresh* value: the next in the node's own pseudo-random sequence. The
-  position in that sequence is part of the state, and survives a crash. A constant would hide bugs:
-  a server that charges twice for a retry with a new key would see the same key, and discard the
-  retry.
+* An identifier gets a fresh value. The position in the node's pseudo-random sequence is part of the
+  state, and survives a crash. A constant would hide bugs: a server that charges twice for a retry
+  with a new key would see the same key, and discard the retry.
 
 The verdict lists the last two kinds as assumptions. A draw depends only on the node's name, its
 state and the choices, so a repeated step draws the same values.

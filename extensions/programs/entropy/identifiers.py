@@ -4,7 +4,7 @@
 functions need their own replacements. They would read the real network card and clock, and keep
 counters in the `uuid` module, which all programs share.
 
-`draws` supplies the running step's *fresh* values: hashes of the node's name and a counter,
+`draws` supplies the running step's fresh values: hashes of the node's name and a counter,
 `draws.loop.draws`. These differ between nodes and between calls, but not when a step is repeated.
 """
 

@@ -9,4 +9,7 @@ process.
 Read `ownership.py` first, which finds those globals, and then `variables.py`, which swaps the
 versions. `properties.py` decides whose version a property sees. `guards.py` connects all this to
 the checker.
+
+Importing the model leaves each global with the *import's value*. A *property* is a user's function
+that checks a state.
 """

@@ -2,7 +2,7 @@
 
 *Guards* watch each call of a node, and normally end the check if the call changes anything outside
 that node. But ordinary programs and their libraries change globals all the time. So here a changed
-global becomes *owned*: each program gets its own version, which is swapped in for its steps.
+global becomes owned, and each program's version is swapped in for its steps.
 
 A `Watch` finds changes by keeping a shallow copy of one object. After each guarded call, every
 change found is owned, is listed in the model's `harmless` setting, or ends the check.

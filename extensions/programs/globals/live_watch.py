@@ -1,8 +1,8 @@
 """Keep programs isolated from each other during fast runs, without checking every step in full.
 
-A *live run* is one execution from the start, without snapshots, as in the `search` command. Each
+A live run is one execution from the start, without snapshots, as in the `search` command. Each
 program must see only its own changes to globals. A global is shared until a program changes it.
-Then it becomes *owned*: each program gets its own version.
+Then it becomes owned.
 
 The full checks, or guards, would make a run several times slower. They have two parts:
 

@@ -1,8 +1,7 @@
 """Give each checked program its own configuration of `logging`, if its behaviour may depend on it.
 
 States refer to a logger without holding its settings. Yet a program can set a logger's level and
-later branch on it. So the configuration can be *owned* like any other global: each program has its
-own version, which is swapped in for its steps.
+later branch on it. So the configuration can be owned like any other global.
 
 Most programs only write to their logs, so swapping would waste time. The configuration is therefore
 owned only once the user's code could observe it, through an attribute such as `level` or through

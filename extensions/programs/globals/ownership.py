@@ -2,7 +2,7 @@
 
 All programs run in one interpreter, yet each must see only its own changes. Copying every global of
 every library would be too slow. So a global stays shared until a step changes it, and then becomes
-*owned*. From then on, `applied` swaps a program's version in for each step, and out again. A global
+owned. From then on, `applied` swaps a program's version in for each step, and out again. A global
 listed in the model's `harmless` setting may change, and stays shared.
 
 To notice changes, `scan` keeps a `Watch`, a shallow copy, of each object that the code can reach.
@@ -10,9 +10,9 @@ All watches are compared after each new step, so the first step that changes a g
 Only that step is run again. States do not depend on when a global became owned, so `replay` and
 `search` need no list of owned globals.
 
-Importing the model leaves each global with the *import's value*. A program stores only the versions
-that differ from it, in the dict `changed`, which is part of its state. A second dict, `kept`, has
-data that must last but is not compared. The keys of both are labels such as "app.SESSIONS".
+A program stores only the versions that differ from the import's value, in the dict `changed`, which
+is part of its state. A second dict, `kept`, has data that must last but is not compared. The keys
+of both are labels such as "app.SESSIONS".
 
 Invariants:
 

@@ -1,7 +1,6 @@
 """Decide which program's version of a global a property sees, and swap that version in.
 
-A *property* is a user's function that checks a state, and takes nodes as its parameters. Once a
-program changes a global, the global is *owned*: each program has its own version, in
+A property takes nodes as its parameters. Each program's version of an owned global is in
 `_loop.globals`. Between steps, the global has its value from import time. A property that saw this
 value could hold wrongly.
 

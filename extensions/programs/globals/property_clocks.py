@@ -1,7 +1,6 @@
 """Let properties read their programs' virtual clocks, and detect answers that those clocks distort.
 
-A *property* is a user's function that checks a state. Its *answer* is True if it holds. The model's
-time can mislead a property in two ways:
+A property's *answer* is True if it holds. The model's time can mislead a property in two ways:
 
 * A model's clock jumps from timer to timer, but a real clock passes every moment between. A lease
   may expire at such a moment, which no state of the model shows.

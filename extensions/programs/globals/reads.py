@@ -1,6 +1,5 @@
-"""Find the globals that one call of a property (a user's check of a state) may have read.
+"""Find the globals that one call of a property may have read.
 
-Each program has its own version of a global that any program has changed. Such a global is *owned*.
 `properties.py` must swap in the right version of each owned global that a property reads.
 
 A program's data leads to nearly every global of its libraries, but a property reads few of them. So

@@ -1,8 +1,8 @@
 """Swap a checked program's own version of each kind of global in and out.
 
-All programs share one interpreter. Between steps, every global has the *import's value*: the value
-that importing the model left. A program stores only the versions that differ from that value, so
-its state does not depend on which globals other programs have changed.
+All programs share one interpreter. Between steps, every global has the import's value. A program
+stores only the versions that differ from that value, so its state does not depend on which globals
+other programs have changed.
 
 A swap keeps the identity of each object, since `from app import LOG` and the like create aliases.
 So a name is rebound, but a container or C object is changed in place.

@@ -1,7 +1,7 @@
 """Continue a run without faults or delays, to see whether its liveness properties become true.
 
 A random run says nothing about liveness: its timers fire early, and its messages may wait. So a
-*calm phase* follows, in which messages arrive in order and timers fire on time. A run with planned
+calm phase follows, in which messages arrive in order and timers fire on time. A run with planned
 delays and faults is calm after the last of them, and continues here if a property is in doubt.
 
 A property has *settled* once it has stayed true for a while. `ending.py` says how long to wait.

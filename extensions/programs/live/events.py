@@ -1,8 +1,8 @@
 """List what can happen next in a run of asyncio programs, so that a schedule can pick from it.
 
 A step of the model is too coarse for that. One `timeout` step stands for all timers and executor
-jobs of a node, and one `relink` step for all its *dials* (attempts to connect). So an *event* is a
-step with its first choice made, such as which timer fires.
+jobs of a node, and one `relink` step for all its dials. So an *event* is a step with its first
+choice made, such as which timer fires.
 
 An event's *serial* tells its age: serials are handed out as events first appear.
 """

@@ -1,14 +1,13 @@
 """Execute the steps of a run of asyncio programs, and record its choices for later replay.
 
-A step may make choices: which timer fires, whether a write is cut, what `random` returns. The
-step's *tape* has the index of the option taken at each choice. Option 0 is the usual case.
+A step may make choices: which timer fires, whether a write is cut, what `random` returns.
 
 The model has a *compiled step* for every action. The executor's base class has faster *shortcuts*
 for common actions, but a run is replayed without them. So after `take`, `tapes.taken` must be the
 tape with which the compiled step has the same result.
 
-A *live* node is one real object, and its *history* is the linked list of its inputs, the latest
-first. The *runtime* is the virtual event loop and kernel on which a program runs.
+A live node's history is a linked list of its inputs, the latest first. The *runtime* is the virtual
+event loop and kernel on which a program runs.
 """
 
 from __future__ import annotations

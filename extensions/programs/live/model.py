@@ -1,7 +1,7 @@
 """Set up what a search needs to run asyncio programs: an executor and an observer of properties.
 
-The executor takes steps on real (*live*) objects. Both parts serve one build of the model, and are
-made anew when the model is rebuilt.
+The executor takes steps on live objects. Both parts serve one build of the model, and are made anew
+when the model is rebuilt.
 """
 
 from __future__ import annotations

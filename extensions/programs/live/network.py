@@ -1,9 +1,9 @@
 """Adapt the executor of ordinary node objects to asyncio programs, for `search` and the audit.
 
-A *live* node is one real object that gets its inputs in turn. To return it to an earlier state, a
-new object must get all those inputs again, which takes a program milliseconds each. Comparing two
-states of a program is as slow. The subclasses here give the same answers as their bases, but avoid
-both costs. They change nothing for nodes that are not programs.
+To return a live node to an earlier state, a new object must get all the node's inputs again, which
+takes a program milliseconds each. Comparing two states of a program is as slow. The subclasses here
+give the same answers as their bases, but avoid both costs. They change nothing for nodes that are
+not programs.
 """
 
 from __future__ import annotations

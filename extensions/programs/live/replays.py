@@ -1,8 +1,8 @@
 """Record a run of asyncio programs, replay it, and shrink it to a shorter run that still fails.
 
 A recording has the choices made while the nodes start (its *origin*), and a list of *turns*. A turn
-is one step with its *tape*: the option taken at each choice. A replay skips the turns that are
-not enabled, so any list of turns can be replayed.
+is one step with its tape. A replay skips the turns that are not enabled, so any list of turns can
+be replayed.
 
 Each attempt to shrink must run the programs from the start, which is slow. So the shrinker uses
 delta debugging with a budget, instead of trying every edit.

@@ -1,6 +1,6 @@
 """Pick the next event of a run as a healthy system with a fast network would.
 
-In this *natural* order, work that is ready comes first. Messages follow, in the order in which they
+In this natural order, work that is ready comes first. Messages follow, in the order in which they
 were sent, then restarts and heals, and then the earliest timer. Only waiting for a timer takes
 time.
 

@@ -1,7 +1,7 @@
 """Make the choices within a step in a fixed way, and record what else could have been chosen.
 
-A step's *tape* is the index of the option that it takes at each choice. Option 0 is the usual
-case: a write arrives whole, and a busy loop does not pause.
+The choices form the step's tape. With option 0, a write arrives whole, and a busy loop does not
+pause.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 A model may be built several times during a check. The steps of each build record their assumptions
 in a `Precision`. An assumption is a text and a node, whose name replaces "{}" in the text.
 
-A program is *exposed* if its own code has read a clock and got a *stand-in*: an object that acts
-like a float, but records how it is used.
+A program is *exposed* if its own code has read a clock and got a stand-in.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Model the TCP connections between asyncio programs, with one connection for each stream socket.
 
 This extends `model/compiler/faults/tcp.py`. Each program's virtual kernel performs the handshake
-itself, by sending *segments*. So a connection begins when its first segment arrives, and no *dial*
-(attempt to connect) is dropped or races with another. Dials may be answered in any order. Every
-event reaches a program through `receive`.
+itself, by sending segments. So a connection begins when its first segment arrives, and no dial is
+dropped or races with another. Dials may be answered in any order. Every event reaches a program
+through `receive`.
 
-A program queues *requests*: a `Post` sends a segment outside any connection, and a `Close` ends a
+A program queues requests: a `Post` sends a segment outside any connection, and a `Close` ends a
 connection. The steps are:
 
     relink         serves one request. A `Close` puts "close" behind the data sent so far
@@ -15,7 +15,7 @@ connection. The steps are:
 
 `layout.diallers` are exactly the programs. A *lane* is the queue of one direction of an open
 connection. A *side* is a connection as one of its nodes sees it. Each node numbers its own
-connections. The model's state consists of *slots*, of which these occur below:
+connections. These slots occur below:
 
     ("wish", node, "")             the node's pending requests
     ("ends", node, peer)           the connections to the peer that the node believes to be open

@@ -1,14 +1,15 @@
 """Run the calls that an asyncio program submits to a thread pool, without real threads.
 
 The search can neither copy nor schedule a real thread. So we replace `ThreadPoolExecutor`. Each
-submitted call, a *job*, waits in a list, and runs in one piece at any later step.
+submitted call, a job, waits in a list, and runs in one piece at any later step.
 
-A job cannot be suspended. A sleep returns at once, and delays the job's result instead. A *dial* (a
+A job cannot be suspended. A sleep returns at once, and delays the job's result instead. A dial (a
 blocking `connect`) aborts the job. When the peer has answered, the job runs again from its start.
 
 The work before the dial must not take effect twice. If repeating it would change anything, the
-program is rolled back to a *savepoint*, and only the dials are kept. Savepoints are costly, so a
-node starts without them. The first time that it needs one, the search restarts with savepoints.
+program is rolled back to a savepoint (`undoing.py`), and only the dials are kept. Savepoints are
+costly, so a node starts without them. The first time that it needs one, the search restarts with
+savepoints.
 
 A job runs in an empty `Context`, as in a new thread. Meanwhile `RUNNING.job` is set.
 """

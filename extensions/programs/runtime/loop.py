@@ -1,9 +1,7 @@
 """The event loop on which the checker runs an asyncio program, one iteration at a time.
 
 It is asyncio's own selector loop, with simulated sockets (`kernel`, which is also the selector) and
-simulated timers (`clock`). A *step* of the search gives the program one input, such as data or a
-timer, and iterates the loop. A *job* is a call submitted to an executor, which runs in a later step
-instead of a thread.
+simulated timers (`clock`).
 
 A program's state is everything that the program and its loop refer to after a step. The search
 copies a program by repeating its inputs, so nothing may depend on addresses or process-wide

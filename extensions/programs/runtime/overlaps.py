@@ -1,7 +1,7 @@
 """Decide where a program's event loop may pause in mid-work, so that another input can arrive.
 
 Normally a step gives a program one input, such as data or a timer, and runs its loop until nothing
-is left to do. An input that arrives during a pause is an *overlap*. Each program has a budget of
+is left to do. An input that arrives during a pause is an overlap. Each program has a budget of
 overlaps, and a pause costs one.
 
 Most steps may pause before any iteration. A program's first step is special, because each possible

@@ -2,7 +2,7 @@
 
 If a state included the exact time, no state would ever repeat. So the model is first built with
 little detail. A step that depends on more detail says so in `needed`. The checker then discards its
-results, and searches a new *build* of the model with higher `limits` on detail.
+results, and searches a new build of the model with higher `limits` on detail.
 
 The checker reads `needed` after the step. An exception would not do, since the program could catch
 it. This module also collects the assumptions and warnings for the verdict.

@@ -1,10 +1,10 @@
 """Give each simulated pool thread its own `threading.local` values, within one real thread.
 
-The checker runs a program's executor calls (*jobs*) in its own thread, so they would all see the
-same thread-local values. We cannot swap all those values before a job: Python has no list of the
-`local` objects, and the checker's own must stay. So while a job runs, each attribute access on a
-`local` goes to `access`, which swaps in the values of the job's thread. This is done by patching
-the type's C slots, as in `set_slots.py`.
+The checker runs a program's jobs in its own thread, so they would all see the same thread-local
+values. We cannot swap all those values before a job: Python has no list of the `local` objects, and
+the checker's own must stay. So while a job runs, each attribute access on a `local` goes to
+`access`, which swaps in the values of the job's thread. This is done by patching the type's C
+slots, as in `set_slots.py`.
 
 The search chooses which thread of a pool runs a job. To save states, it chooses only when the job
 does something that depends on its thread.

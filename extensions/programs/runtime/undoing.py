@@ -1,6 +1,6 @@
 """Undo the changes of a function that a program has given to an executor, so it can run again.
 
-Such a *job* is aborted at a blocking `connect`, and later rerun from its start (see `jobs.py`). A
+Such a job is aborted at a blocking `connect`, and later rerun from its start (see `jobs.py`). A
 *savepoint* records objects before the job, and restores them in place. Some C objects, such as
 iterators, cannot be restored, but do show in the program's frozen state. So the caller must check
 afterwards that the frozen state is as before.

@@ -1,9 +1,9 @@
 """Divide the budget of the `search` command between random runs and a systematic search.
 
-The systematic search tries all executions with K *deviations* (delays or faults), which form level
-K. Most bugs need few deviations, but a bug in a cluster may need dozens. So `search` begins with
-levels 0 and 1, and then alternates higher levels with random runs. The levels get at most half of
-the runs, of the steps, and of the time.
+The systematic search tries all executions of one level after another. Most bugs need few
+deviations, but a bug in a cluster may need dozens. So `search` begins with levels 0 and 1, and then
+alternates higher levels with random runs. The levels get at most half of the runs, of the steps,
+and of the time.
 """
 
 from __future__ import annotations

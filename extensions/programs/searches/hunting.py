@@ -1,11 +1,11 @@
 """Make the random runs for one seed of a `hunt`, if its network has asyncio programs.
 
-The *natural run*, without delays or faults, comes first. It shows which ports open late, which
-timers are endless, and how long a run is. The next run has random *deviations* (delays and faults).
-Each further run adds one fault during the recovery from the previous fault.
+The natural run comes first. It shows which ports open late, which timers are endless, and how long
+a run is. The next run has random deviations. Each further run adds one fault during the recovery
+from the previous fault.
 
-For speed, the runs use *live* program instances, which only go forward. A failure is then confirmed
-on the slower *guarded model*, which `check` uses.
+For speed, the runs use live objects, which only go forward. A failure is then confirmed on the
+slower guarded model.
 
 Each seed has its own model builder. A shared builder would learn from earlier seeds, so a seed's
 run would differ between processes.

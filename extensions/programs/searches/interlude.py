@@ -1,7 +1,7 @@
 """Pause a long exhaustive check of programs to try every execution with one delay or fault.
 
 A breadth-first search may take hours to reach the depth of the first bug. So after a fixed amount
-of work it pauses once, for *levels* 0 and 1: the executions with at most one delay or fault. Their
+of work it pauses once, for levels 0 and 1: the executions with at most one delay or fault. Their
 violations are reported, and the search goes on. They never establish that a property holds.
 
 The levels also run before a check passes, if a program has read its clock and has no `tick` to

@@ -1,9 +1,8 @@
 """Speed up `check --first` by first searching a simpler model, in which inputs never overlap.
 
-An *overlap* is an input that arrives while a program is still busy with another. Overlaps multiply
-the states, but most bugs need none. So a second build of the model omits the outcomes in which an
-event loop pauses for an overlap. Its counterexamples are reported only after a replay on the full
-model. It never establishes that a property holds.
+Overlaps multiply the states, but most bugs need none. So a second build of the model omits the
+outcomes in which an event loop pauses for an overlap. Its counterexamples are reported only after a
+replay on the full model. It never establishes that a property holds.
 
 The simpler search may be endless, while a shallow bug needs an overlap. So it takes turns with the
 full search, and each turn is longer than the last. Handlers are memoized, so a turn repeats little.

@@ -1,9 +1,9 @@
-"""Choose random delays and faults (*deviations*) for one run of the `hunt` command.
+"""Choose random deviations for one run of the `hunt` command.
 
 The execution asks a *prompter* what to do at each *point*, where it must pick its next step. A
 fixed rate would give a short run no deviations, and a long run hundreds. So a run draws how many it
-wants of each kind, and spreads them over the length of the *natural run*, which has none. Each kind
-is often left out altogether, since a crash, say, can hide what a delay would show.
+wants of each kind, and spreads them over the length of the natural run. Each kind is often left out
+altogether, since a crash, say, can hide what a delay would show.
 
 The recovery from a fault may last far longer than the natural run. To put a fault there too,
 `LateFaultPrompter` repeats a run, and adds one fault after its last deviation.

@@ -1,12 +1,11 @@
 """Find the failures in a random run of `search`, and shrink them.
 
-These failures have yet to be confirmed. To test liveness, a run ends with a *calm phase*, without
-faults or delays. Each liveness property should *settle* there: become true and stay true. If it
-does not, that is a failure too.
+These failures have yet to be confirmed. To test liveness, a run ends with a calm phase. Each
+liveness property should *settle* there: become true and stay true. If it does not, that is a
+failure too.
 
-A run is stored as a list of *turns*, each a step and its choices. Shrinking replays the turns
-directly on program instances, which is fast. The slow model of `check` confirms only the shrunk
-run.
+A run is stored as a list of turns (`live/replays.py`). Shrinking replays the turns directly on
+program instances, which is fast. The slow model of `check` confirms only the shrunk run.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Make the random runs of `search` for asyncio programs, and confirm their failures.
 
-The runs use *live objects*: real program instances that only go forward. The alternative is the
-*graph* of stored states, where a program's step is about a hundred times slower. So these runs keep
-using live objects even after an exception has been found.
+The runs use live objects, which only go forward. The alternative is the *graph* of stored states,
+where a program's step is about a hundred times slower. So these runs keep using live objects even
+after an exception has been found.
 
 Confirming a failure often rebuilds the model, which restarts the search with the same seeds. So
 unconfirmed failures are stored by seed, and survive the restart.

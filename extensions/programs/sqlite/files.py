@@ -1,12 +1,11 @@
 """Simulate the files of an SQLite database, and the locks between a program's connections.
 
-Each connection has a `Session`. Its *rivals* are the other connections to the same file. Many
-connections may be `READING`, and one of them `WRITING`. Without a write-ahead log (WAL), a commit
-must wait until nobody else reads.
+Each connection has a `Session`. Many connections may be `READING`, and one of them `WRITING`.
+Without a write-ahead log (WAL), a commit must wait until nobody else reads.
 
 In WAL mode, commits go to the "-wal" file, and a checkpoint later copies them to the main file. A
 real log keeps growing, so the checker would never see the same state twice. Our log holds only the
-latest *image* (the bytes of the whole database), and a checksum of the main file.
+latest image, and a checksum of the main file.
 
 Files hold only committed data, and a commit is one call of `Disk.store`. Locks are found in two
 places: `disk.transactions` for transactions, and `disk.cursors` for unfinished queries. The second

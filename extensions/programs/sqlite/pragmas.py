@@ -4,8 +4,8 @@ A checked program's connection really works on a copy in memory, which would ans
 `catch_up` loads the latest commit into that copy, and `run` executes our own SQL on it.
 
 The connection's `session` has its locks, the write-ahead `log` if any, and the `settings` by which
-the checker compares states. `require_lock` takes no lock. It only raises SQLite's error if a
-*rival*, another connection to the file, is in the way.
+the checker compares states. `require_lock` takes no lock. It only raises SQLite's error if a rival
+is in the way.
 
 `raise_error` gives the program an error, whereas `refuse_sql` ends the check. A text passed to
 `assume` is listed among the verdict's assumptions.

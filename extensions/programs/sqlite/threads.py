@@ -1,7 +1,7 @@
 """Let checked programs use aiosqlite, by replacing its threads with simulated jobs.
 
 aiosqlite gives each connection a thread that serves a queue of calls, but a checked program cannot
-have threads. So each call becomes a *job* in a simulated pool with one worker. The search chooses
+have threads. So each call becomes a job in a simulated pool with one worker. The search chooses
 when to run each job, as a step.
 
 A real statement waits if it meets another connection's lock. Failing at once would be a false alarm

@@ -1,6 +1,6 @@
 """Name the messages, requests and jobs that are pending in a state, for sentences about delays.
 
-An example is "server's answer to the dial of client", where a *dial* is an attempt to connect.
+An example is "server's answer to the dial of client".
 """
 
 from __future__ import annotations

@@ -7,8 +7,7 @@ programs, keep the usual wording.
 A stored state does not say where the tasks wait, so the program's inputs are run again to find out.
 That happens within `rerunning`, which hides what the program prints.
 
-A state is a tuple of *slots*, one for each node or queue. A program's *requests* are the dials
-(attempts to connect), closes and datagrams that the network has yet to carry out.
+A program's requests are the dials, closes and datagrams that the network has yet to carry out.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Add advice to a counterexample that is caused only by a very slow peer or network.
 
 Unless the network has a `latency`, anything may take any time. So in the shortest counterexample, a
-five-minute timeout often fires before the first packet arrives. Or a client *dials* (connects to) a
-server that is still starting. Both are possible, but they hide the bug that the user is looking
-for. The advice says how to exclude them.
+five-minute timeout often fires before the first packet arrives. Or a client dials a server that is
+still starting. Both are possible, but they hide the bug that the user is looking for. The advice
+says how to exclude them.
 
-One way is `--deviations 1` (*level 1*), which allows only one short delay or fault.
+One way is `--deviations 1`, which allows only one short delay or fault.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ is a "timeout" step. There are three cases:
 
 * The clock advances.
 * An executor job runs.
-* A paused event loop resumes. A busy loop pauses to let another input arrive (an *overlap*), or
+* A paused event loop resumes. A busy loop pauses to let another input arrive (an overlap), or
   because it never runs out of work.
 
 A `SlotChange` is one printed line below a step's headline.

@@ -1,7 +1,7 @@
 """Queue one subscriber's events within a bounded amount of memory.
 
-On overflow the oldest events are dropped. The subscriber then gets a *loss report*: a special event
-whose payload is their number.
+On overflow the oldest events are dropped. The subscriber then gets a loss report, whose payload is
+their number.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Its operations follow Salvador, Lafuente and Larrea's 2012 paper (PF12). A subscription is a
 *filter* on an event's attributes. To learn whether all brokers have its filters, the client sends a
-query, the *probe*, and awaits their combined reply, the *echo*.
+probe, and awaits their combined echo.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 The protocol treats an event or a filter as an opaque name. Here that name is the whole JSON text,
 for an event `[id, attributes, payload, encoding]`. So nothing has to be declared or stored in a
 table, and an event is freed with the last message or queue that holds it.
-
-A *loss report* is a special event that tells a subscriber how many events were dropped.
 """
 
 from __future__ import annotations

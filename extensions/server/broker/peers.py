@@ -1,4 +1,4 @@
-"""Read the *peers file*, which lists the brokers' addresses and the tree that connects them."""
+"""Read the brokers' addresses and their tree from the peers file."""
 
 from __future__ import annotations
 

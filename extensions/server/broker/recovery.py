@@ -7,8 +7,7 @@ When a filter comes back, it matches the kept events again.
 The broker could instead refuse events until all filters are back. But a restart looks like a first
 start, so one absent broker would then stop every publisher.
 
-A *probe* is a message that visits every reachable broker, even one without this module. Each
-replies with an *echo*. Filters come back in three ways:
+Even a broker without this module answers a probe. Filters come back in three ways:
 
 * Other brokers send them, as `BsubClaim`. The restarted broker then sends a probe, the *survey*.
   Links are FIFO, so once the echoes have arrived, so have the filters.

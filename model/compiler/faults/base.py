@@ -1,7 +1,6 @@
 """Define `Fault`, the base class of a network's optional features, such as crashes or time.
 
-A subclass can add steps and *slots*, the variables of a state, and can change how other steps
-behave.
+A subclass can add steps and slots, and can change how other steps behave.
 """
 
 from __future__ import annotations

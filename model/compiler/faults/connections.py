@@ -1,9 +1,8 @@
 """Send messages over a model's TCP connections, and end those connections, within one step.
 
 A node *knows* a connection from `link_up` or `opened` until `link_down`. For that time it has an
-`End` with its own number for the connection, and counts as linked to the peer. A connection is
-*live* until either node closes it or it breaks. A *lane* is a channel for one live connection
-between two nodes, and most models have only one. `tcp.py` lists the *slots*, or state variables.
+`End` with its own number for the connection, and counts as linked to the peer. `tcp.py` lists the
+slots.
 """
 
 from __future__ import annotations

@@ -1,13 +1,12 @@
 """Open a model's TCP connections, and serve a node's `Open` and `Close` requests.
 
-A *dial* is a request to open a connection. Normally both nodes learn of the new connection in the
-same step, which keeps the state space small.
+Normally both nodes learn of the new connection in the same step, which keeps the state space small.
 
 A dial *races* if the two nodes have another connection that is open, opening or requested. Then one
 node may also learn of the new connection before the other. So two nodes that dial each other can
 see their two connections in opposite orders. With `late_accepts`, every dial races.
 
-A node's next request waits until its dial is answered. `tcp.py` lists the state variables.
+A node's next request waits until its dial is answered. `tcp.py` lists the slots.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Model `transport="tcp"`, by adding the state variables (*slots*) and steps of connections.
+"""Model `transport="tcp"`, by adding the slots and steps of connections.
 
-A connection is *live* until it is closed or breaks, and has its own pair of channels. A model
-begins with one *lane*: room for one live connection between two nodes. A search that needs more
-lanes rebuilds the model (`Learned.parallel_connections`). Each node numbers its own connections.
+A model begins with one lane. A search that needs more lanes rebuilds the model
+(`Learned.parallel_connections`). Each node numbers its own connections.
 
     slot                 holds
     (u, v)               lane 0: the messages on u's oldest live connection to v

@@ -1,9 +1,9 @@
 """Find the part of the state that a user's property reads, to cache its result by that part.
 
 A property usually reads few fields of a node, so many states can share one evaluation. A
-*projection* maps the value of a *slot* (a node or a channel in the state) to a cache key with only
-those fields. If static analysis cannot tell what the property reads, the whole value is the key.
-`Predicate.observed` holds the projections.
+*projection* maps the value of a slot to a cache key with only those fields. If static analysis
+cannot tell what the property reads, the whole value is the key. `Predicate.observed` holds the
+projections.
 """
 
 from __future__ import annotations

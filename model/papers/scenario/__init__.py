@@ -1,4 +1,4 @@
-"""Read and write scenarios: TOML files that describe a network on which to check a protocol.
+"""Read and write scenarios.
 
 A scenario lists brokers, clients, their moves, limits on faults, and assumptions about links.
 `parse_scenario` reads TOML and `to_toml` writes it. `from_data` and `as_data` do the same for JSON

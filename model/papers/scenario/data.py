@@ -1,8 +1,7 @@
-"""The data classes of a scenario, a TOML file that describes a network to be checked.
+"""The data classes of a scenario.
 
-A move is an action of the environment, such as a crash. A scenario either lists a move, or gives a
-budget of free moves, which the search chooses. A scenario may also set readings: options that
-settle what the protocol's paper leaves unclear.
+A scenario either lists a move, or gives a budget of free moves, which the search chooses. A
+scenario may also set readings: options that settle what the protocol's paper leaves unclear.
 """
 
 from __future__ import annotations

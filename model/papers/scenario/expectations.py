@@ -1,7 +1,7 @@
 """Read and write the `[expect]` section of a scenario file: which properties should hold or fail.
 
 Tests compare these expectations with the actual verdicts. They never affect a verdict. An entry may
-name a set of readings (interpretations of the papers), or a variant (a user's changed protocol):
+name a set of readings (interpretations of the papers), or a variant:
 
 [expect]                                   # under the file's own protocol and readings
 no-duplicate = "violated"

@@ -1,4 +1,4 @@
-"""Parse and validate a scenario, the TOML file that describes a network to be checked.
+"""Parse and validate the TOML file of a scenario.
 
 It reads the formats `roamcheck-scenario/1` to `/4`. A ScenarioError gives the location, the
 offending value and the fix in one line.

@@ -1,4 +1,4 @@
-"""Write a scenario, the description of a network to be checked, as TOML or as JSON data."""
+"""Write a scenario as TOML or as JSON data."""
 
 from __future__ import annotations
 

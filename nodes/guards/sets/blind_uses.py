@@ -1,7 +1,5 @@
 """Decide from source code whether a use of a set has the same result in every iteration order.
 
-Such a use is called *blind*: `len(s)` is blind, but `next(iter(s))` is not.
-
 The checker cannot try every order of some sets, such as those built in a property or an asyncio
 program, or read directly by C code. It warns about each use of these sets that is not blind.
 

@@ -1,12 +1,10 @@
 """Find the source lines whose result may depend on a set order that the checker does not vary.
 
-A set stored in a node or message is safe. A handler gets it as a *view*, a subclass of `set` that
-the checker iterates in every order. But a constant set, or one built during the call, has only
-Python's order. This static analysis follows those sets through variables, attributes, containers
-and calls. It finds the called functions by name.
+A set stored in a node or message is safe. A handler gets it as a view. But a constant set, or one
+built during the call, has only Python's order. This static analysis follows those sets through
+variables, attributes, containers and calls. It finds the called functions by name.
 
-A value's *taint* says where in the value there are sets (`taints.py`). A use is *blind* if order
-cannot affect it, as with `len(s)`. Every other use is reported. Later,
+`taints.py` describes where a value has sets. Every use that is not blind is reported. Later,
 `nodes/guards/explored_sets.py` drops the uses that the search runs in every order anyway.
 """
 

@@ -1,11 +1,10 @@
 """Describe where a value contains sets, for the static analysis of set order in `flow.py`.
 
-A value's *taint* is the set of paths that lead from the value to a set. Each step of a path is an
-attribute (".votes"), a MEMBER of a container, or the RESULT of a call. The last element is the kind
-of set. So (".votes", MEMBER, BUILT) says that `value.votes` contains sets built by the code.
+Each step of a taint's path is an attribute (".votes"), a MEMBER of a container, or the RESULT of a
+call. The last element is the kind of set. So (".votes", MEMBER, BUILT) says that `value.votes`
+contains sets built by the code.
 
-A *view* is a set whose iteration orders the checker explores. A set stored in a node usually
-becomes one.
+A set stored in a node usually becomes a view.
 """
 
 from __future__ import annotations

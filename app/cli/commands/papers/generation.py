@@ -1,7 +1,6 @@
 """Draw random scenarios of given sizes, for the option `--generate` of `sweep` and `search`.
 
-A *scenario* is a network of publish/subscribe brokers and clients, with a script of moves. A
-*candidate* is a drawn scenario that has no names yet.
+A *candidate* is a drawn scenario that has no names yet.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The command `roamcheck scenarios`, which lists, shows, validates or enumerates scenarios.
-
-A scenario is a TOML file with a network of publish/subscribe brokers and clients, and their moves.
-"""
+"""The command `roamcheck scenarios`, which lists, shows, validates or enumerates scenarios."""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""Write and read trace files, including files that earlier releases wrote."""
+"""Write and read trace files, including files that earlier releases wrote.
+
+A file stores *digests* (hashes) of each state, which a replay compares.
+"""

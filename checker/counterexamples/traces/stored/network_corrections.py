@@ -3,8 +3,8 @@
 A trace file stores each step's label and a hash of the state after it. These functions rebuild the
 label or state that an earlier release would have stored.
 
-For example, states now have several *lanes* if needed, each holding one live tcp connection between
-the same two nodes. Earlier releases had only one.
+For example, states now have several lanes between two nodes if needed. Earlier releases had only
+one.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Write a trace of a user's network as a file: a JSON header line, then one line per step.
 
-The file holds no code, so replaying it needs the model. It stores *digests* (hashes) of each state,
-which a replay compares. *Exact* digests depend on the Python version, so a replay under another
-Python compares the coarser *portable* digests.
+The file holds no code, so replaying it needs the model. *Exact* digests depend on the Python
+version, so a replay under another Python compares the coarser *portable* digests.
 
 Each file uses the oldest version of the format `roamcheck-network-trace` that can express it:
 

@@ -1,7 +1,7 @@
 """Parse a network's trace file, as this or an earlier release wrote it, for replay.
 
-`network_format.py` describes the format. The file has *digests* (hashes) of each state, and the
-replay must compute them as the release that wrote the file did.
+`network_format.py` describes the format. The replay must compute the digests as the release that
+wrote the file did.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The interface to a parsed trace file, whatever its format, through which it is replayed.
 
-A file has a label for each step, and a *digest* (hash) of each state to compare in the replay.
+A file has a label for each step, and a digest of each state.
 """
 
 from __future__ import annotations

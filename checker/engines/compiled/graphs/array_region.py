@@ -1,8 +1,8 @@
 """Help to build a liveness counterexample from a state graph that is stored in NumPy arrays.
 
-The counterexample is a *lasso*: a path that leads into a fair cycle. The cycle lies within one
-strongly connected component (SCC). `checker/engines/liveness/lasso.py` builds it from Python
-objects, which this module makes from the arrays on demand.
+The counterexample is a lasso, whose fair cycle lies within one strongly connected component (SCC).
+`checker/engines/liveness/lasso.py` builds it from Python objects, which this module makes from the
+arrays on demand.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Buffers for the successors of a batch of states, before the search knows which are new.
 
-Each successor is a *candidate*. The buffers hold its step and its fingerprint (hash), but not its
-values. Each state of the batch is a *row*, and one thread expands a *range* of consecutive rows.
-Native functions (kernels) fill the buffers from cached results of the steps.
+The buffers hold each candidate's step and fingerprint, but not its values. One thread expands each
+range of rows. Kernels fill the buffers from cached results of the steps.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The set of states that a search has seen: a hash table from state hashes to state ids.
 
-The table is split into *shards*, which can spill to disk. The search inserts the successors
-(*candidates*) of a whole batch of states at once. New states must get consecutive ids in the order
-of the candidates.
+The table is split into shards, which can spill to disk. The search inserts the candidates of a
+whole batch of states at once. New states must get consecutive ids in the order of the candidates.
 
 If all shards are in memory, one thread simply inserts in that order. Otherwise the spilled shards
 are loaded one at a time, which breaks the order. So a new state first gets a *provisional* id, from

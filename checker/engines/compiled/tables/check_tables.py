@@ -1,14 +1,14 @@
 """Cache the results of safety predicates in tables that the native search code can read.
 
-A state has a value id for each *slot* (state variable). A *check* is a predicate with a trie of its
-cached results, keyed by the ids in the slots that it reads. Three things save work:
+Each check has a trie of its cached results, keyed by the ids in the slots that it reads. Three
+things save work:
 
 * After a step, only the invariants that read a changed slot are checked.
-* Predicates that read the same slots are looked up together, as one *bundle*.
+* Predicates that read the same slots are looked up together, as one bundle.
 * A predicate on several slots often uses only part of a value, such as one field. Values that agree
   on the used parts form a *class*, and share their cached results.
 
-The native functions (kernels) in `native/kernels/predicates.pxi` make the lookups.
+The kernels in `native/kernels/predicates.pxi` make the lookups.
 """
 
 from __future__ import annotations

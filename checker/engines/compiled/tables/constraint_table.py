@@ -1,8 +1,7 @@
 """Cache whether a step leads to a state that violates a state constraint (a search bound).
 
-A *patch* is the memoized effect of a step on one combination of inputs. It changes some *slots*
-(state variables). Often the patch alone decides whether the successor is inside the constraints,
-so they need not be evaluated in each state.
+Often a step's patch alone decides whether the successor is inside the constraints, so they need not
+be evaluated in each state.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Gather the cached results of a model's steps and predicates into arrays for the search.
 
-The search's native code (the *kernels*) cannot call the model, and only looks results up. So the
-tables grow on demand. A kernel reports the state and the step or predicate of each failed lookup,
-and Python then evaluates the model's function, once. The stored results must equal those of
-`roamcheck.model.interface.fire`. `TableArrays` documents the columns.
+The kernels cannot call the model, and only look results up. So the tables grow on demand. A kernel
+reports the state and the step or predicate of each failed lookup, and Python then evaluates the
+model's function, once. The stored results must equal those of `roamcheck.model.interface.fire`.
+`TableArrays` documents the columns.
 """
 
 from __future__ import annotations

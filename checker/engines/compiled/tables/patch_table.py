@@ -1,8 +1,5 @@
 """Store the effects of steps as integer tables, which the native search code applies to states.
 
-A state has one value id per *slot* (state variable). A *patch* is the effect of a step on one
-combination of the values that it reads.
-
 A step appends to a channel without reading it, so one patch must work for any contents of that
 channel. It therefore refers to a lookup table (a *trie node*) from old contents to new contents.
 Spending from a budget, such as the number of faults left, works in the same way.

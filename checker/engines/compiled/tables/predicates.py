@@ -1,7 +1,7 @@
 """Evaluate a predicate on a whole array of states, calling it as rarely as possible.
 
-A state is a *row* with one value id per *slot* (state variable). A predicate reads only a few
-slots, so it is called once for each distinct combination of their values, and the result is cached.
+A predicate reads only a few slots, so it is called once for each distinct combination of their
+values, and the result is cached.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Cache what each step of a model does, so that the native search code need not call Python.
 
-An action, such as a handler call, has one step for each possible outcome. The state variables
-(*slots*) that it accesses are its *footprint*, which may vary with the state.
+An action, such as a handler call, has one step for each possible outcome. Its footprint may vary
+with the state.
 
-Each pair of outcome and footprint is a *case*, and has its own cache. That cache is a trie from the
-received message and the values read to the step's effect (*patch*). If the native code (a
-kernel) finds an entry missing, Python runs the action once and caches all its outcomes.
+Each case, a pair of outcome and footprint, has its own cache. That cache is a trie from the
+received message and the values read to the step's patch. If a kernel finds an entry missing, Python
+runs the action once and caches all its outcomes.
 
 Cases do not refer to step indices, so they stay valid if the model is rebuilt with more steps per
 action.

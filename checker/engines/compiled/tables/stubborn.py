@@ -3,8 +3,8 @@
 In each state, the reduced search fires only the enabled steps of a *stubborn set*. That set is
 built as follows:
 
-1. Pick a state variable (*slot*) with pending work, such as a channel with messages. Add every step
-   that handles or could clear that work.
+1. Pick a slot with pending work, such as a channel with messages. Add every step that handles or
+   could clear that work.
 2. For each enabled step in the set, add every step that conflicts with it.
 3. For each disabled step in the set, add every step that could enable it.
 

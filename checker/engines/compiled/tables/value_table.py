@@ -1,8 +1,7 @@
-"""Give each value of a state variable (*slot*), and each message, an integer id.
+"""Give each value of a slot, and each message, an integer id.
 
-The compiled engine stores a state as a *row* of these ids. Its native code (the *kernels*) cannot
-inspect Python objects. So arrays indexed by id hold what it needs, such as a value's hash key and a
-channel's first message.
+A row consists of these ids. The kernels cannot inspect Python objects, so arrays indexed by id hold
+what they need, such as a value's hash key and a channel's first message.
 """
 
 from __future__ import annotations

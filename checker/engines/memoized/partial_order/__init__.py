@@ -2,9 +2,9 @@
 
 In each state, the reduced search explores only a *stubborn set* of steps and postpones the others.
 That requires knowing which steps conflict. But a network declares that every node may send on every
-link, so nearly all steps seem to conflict. This package instead keeps a *record* of the state
-variables that each step has been seen to access (`accesses.py`). It builds stubborn sets from that
-record (`stubborn.py`).
+link, so nearly all steps seem to conflict. This package instead keeps a *record* of the slots that
+each step has been seen to access (`accesses.py`). It builds stubborn sets from that record
+(`stubborn.py`).
 
 **Soundness.** The record could be self-fulfilling: the search might skip the only order in which a
 channel is used, because it assumes that the channel is unused. Four rules prevent that.
@@ -37,4 +37,6 @@ change that state. All quiescent states are therefore found, at their true depth
 
 The argument does not cover liveness, state constraints or step constraints; see `is_reducible` in
 `checker/engines/__init__.py`.
+
+An *access* is a slot and a mode, such as READ or APPEND.
 """

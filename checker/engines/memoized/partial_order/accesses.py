@@ -1,7 +1,6 @@
-"""Work out which state variables (*slots*) a step accesses in a given state, and how.
+"""Work out which slots a step accesses in a given state, and how.
 
-Partial-order reduction uses this to tell which steps conflict. An *access* is a slot and a mode,
-such as READ or APPEND. A set of accesses is a bit mask.
+Partial-order reduction uses this to tell which steps conflict. A set of accesses is a bit mask.
 """
 
 from __future__ import annotations

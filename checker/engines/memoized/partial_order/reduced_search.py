@@ -1,9 +1,8 @@
 """Search breadth first with partial-order reduction, repeating the search until it is sound.
 
-In each state, only a *stubborn set* of steps is explored, and steps independent of it are
-postponed. Which steps depend on each other is learned while searching. A search (*pass*) that
-learns a new dependency may already have postponed a step wrongly. So it counts as incomplete, and
-another pass follows if the limits allow.
+Which steps depend on each other is learned while searching. A search (*pass*) that learns a new
+dependency may already have postponed a step wrongly. So it counts as incomplete, and another pass
+follows if the limits allow.
 """
 
 from __future__ import annotations

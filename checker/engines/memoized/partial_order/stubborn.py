@@ -1,8 +1,7 @@
 """Choose which steps a search with partial-order reduction must explore in each state.
 
-These steps form a *stubborn set*. It grows from one *seed* step, and contains every step that
-conflicts with a member. Conflicts are judged by the *record*: all accesses that each step has been
-seen to make so far. An access is a slot (state variable) and a mode, such as READ.
+A stubborn set grows from one *seed* step, and contains every step that conflicts with a member.
+Conflicts are judged by the record as it stands so far.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Shrink a failing random run of a user's network: first its nodes, then moves, links and steps.
 
-An *edit* deletes or merges nodes, or drops links, steps or *moves* (actions of the environment,
-such as a link failure). The edited run is executed, skipping any step that has become disabled. It
-is kept if it is smaller and fails in the same way. Edits can get stuck in a local minimum, so the
-shrinker also *hunts*: it tries new random runs on fewer nodes.
+An *edit* deletes or merges nodes, or drops links, steps or moves. The edited run is executed,
+skipping any step that has become disabled. It is kept if it is smaller and fails in the same way.
+Edits can get stuck in a local minimum, so the shrinker also hunts: it tries new random runs on
+fewer nodes.
 
 A shrunk graph must look like a generated one, since the model may rely on that. So it is connected,
 has one of the `shrunk_sizes`, and has nodes named from n00 in their former order. If the user gave

@@ -1,10 +1,9 @@
 """Find mistakes in the user's code that random runs would miss, by a few closely watched steps.
 
-Random runs (a *hunt*) call handlers and properties as plain Python. They would not notice a node
-that changes a shared argument, or a property that reads the objects passed to `Network` instead of
-the current state. So a *rehearsal* comes first: one small network takes a few steps under the
-*guards*, the purity checks of an exhaustive search. Its seeds are fixed, so every process finds the
-same warnings.
+A hunt's runs call handlers and properties as plain Python. They would not notice a node that
+changes a shared argument, or a property that reads the objects passed to `Network` instead of the
+current state. So a *rehearsal* comes first: one small network takes a few steps under the guards.
+Its seeds are fixed, so every process finds the same warnings.
 
 Warnings that something never happens need all runs, and come from `exercise.py`.
 """

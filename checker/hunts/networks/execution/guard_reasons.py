@@ -1,8 +1,8 @@
 """Decide whether random runs must call handlers in the slow, guarded way, and tell the user why.
 
 Handlers normally change ordinary node objects in place. If that may be unsound, as when the order
-of a set matters, they run on copies under the *guards* (purity checks). The reason names the line
-that the user could change.
+of a set matters, they run on copies under the guards. The reason names the line that the user could
+change.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Track when the `eventually_always` properties were false in a timed run, to judge convergence.
-
-A *lapse* is a time in which a property is false. A *position* is a number of steps.
-"""
+"""Track when the `eventually_always` properties were false in a timed run, to judge convergence."""
 
 from __future__ import annotations
 

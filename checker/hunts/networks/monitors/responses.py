@@ -1,7 +1,6 @@
 """Track the `leads_to` properties of a random run: has every trigger had its response?
 
-A *position* is the number of steps so far. The *calm phase* is the run after its last move or
-fault.
+The *calm phase* is the run after its last move or fault.
 """
 
 from __future__ import annotations

@@ -11,4 +11,8 @@ files depend on whether the model has a `latency`:
     the rule that ends a run    untimed_ending.py      timed_ending.py
 
 All choices come from one random generator. So adding a draw changes the run of every seed.
+
+A *break* is a move that takes a peer or a link away. A *walk* is any number of enabled protocol
+steps, in any order and after any delays. The network is at *rest* if nothing is pending, and only
+background or deferred timers run.
 """

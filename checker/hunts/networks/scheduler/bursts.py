@@ -1,8 +1,8 @@
 """Repeat one kind of move in a random run until a buffer or counter in the user's code is full.
 
-Such a repetition is a *burst*. Each move has a role: a *break* takes a peer or a link away, a
-*mend* brings it back, and an *input* gives the protocol work. The usual `Driver` takes each step,
-so the model's budgets and conditions hold as in any run.
+Each move of a burst is a break, a *mend* that undoes the break, or an *input* that gives the
+protocol work. The usual `Driver` takes each step, so the model's budgets and conditions hold as in
+any run.
 """
 
 from __future__ import annotations

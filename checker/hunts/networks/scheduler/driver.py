@@ -1,15 +1,12 @@
 """Drive one random test run: choose its moves, its faults and the order of the network's steps.
 
-A *move* is an action of the environment, such as a link failure. A run alternates moves with
-pauses, in which the network works. A budget such as `crashes=2` allows two moves, or *turns*. The
-network is at *rest* if nothing is pending and only background or deferred timers run. The model's
-`on_rest` hook waits for that.
+A run alternates moves with pauses, in which the network works. A budget such as `crashes=2` allows
+two moves, or *turns*. The model's `on_rest` hook waits for a rest.
 
 **A random run can do whatever an exhaustive check can do within the budgets.** Two rules ensure
 that:
 
-* Any pause may be a random *walk*: any number of enabled steps, in any order and after any delays.
-  There is a pause before each move, each recovery, and the end.
+* Any pause may be a random walk. There is a pause before each move, each recovery, and the end.
 * Any enabled move may come next. Each budget has its own turns, and a recovery needs none.
 
 `tests/support/histories.py` tests this claim. Its exceptions are:

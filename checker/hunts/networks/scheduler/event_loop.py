@@ -1,7 +1,6 @@
 """Advance a random run with simulated time, by firing timers and delivering messages in order.
 
-The `Agenda` holds the future events. A *move* is an action of the environment, such as a link
-failure.
+The `Agenda` holds the future events.
 """
 
 from __future__ import annotations

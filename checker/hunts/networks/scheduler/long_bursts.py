@@ -1,7 +1,6 @@
 """Repeat the same few moves about a thousand times, to overflow a large queue in the user's code.
 
-Such a run is a *long burst*, and a `Recipe` lists its moves. It has no random races or faults. A
-*break* is a move that takes a peer or a link away.
+A `Recipe` lists the moves of a long burst, which has no random races or faults.
 """
 
 from __future__ import annotations

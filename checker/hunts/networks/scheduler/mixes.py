@@ -1,4 +1,4 @@
-"""Choose the *mix* of one random test run: how often it makes each kind of move or fault.
+"""Choose the mix of one random test run: how often it makes each kind of move or fault.
 
 Runs that all use the same probabilities rarely reach an extreme. So each mix makes some moves rare
 and others frequent (swarm testing). `hunts/mixes.py` draws a digit from 0 to 7 for each setting,

@@ -1,7 +1,7 @@
 """Deliver messages and do other pending work round-robin, in a run without simulated time.
 
-A *slot* is a channel or any other holder of pending work. To *serve* it is to do its next piece of
-work. The network *rests* when no slot can be served.
+The slots here are those that hold pending work, such as channels. To *serve* a slot is to do its
+next piece of work. The network rests when no slot can be served.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 No node changes between steps, but a verdict can. The deadline of `converges_within` may pass, or a
 property may read a clock.
 
-A *lapse* is a period in which an `eventually_always` property is false. In a large network, a
-costly property is *thinned*: it is checked only every few steps, and before much time passes.
+In a large network, a costly property is thinned, but is also checked before much time passes.
 """
 
 from __future__ import annotations

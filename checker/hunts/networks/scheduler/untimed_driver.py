@@ -1,6 +1,6 @@
 """Drive one random test run without simulated time, so that any message or timer may come next.
 
-A *slot* holds pending work, as a channel does. A *walk* is a series of random protocol steps.
+The slots here are those that hold pending work, such as channels.
 """
 
 from __future__ import annotations

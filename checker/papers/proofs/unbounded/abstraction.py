@@ -1,8 +1,8 @@
 """Map the states and steps of `mft-pubsub-r` to the simplified model that the proof is about.
 
-That model, the *abstract protocol*, has one subscriber, one filter and one event. So a real
-scenario has one `View` for each such triple. Each node and channel contributes some `Fact`s, which
-add up to the abstract state.
+The abstract protocol has one subscriber, one filter and one event. So a real scenario has one
+`View` for each such triple. Each node and channel contributes some `Fact`s, which add up to the
+abstract state.
 
 The abstract steps for a real step are chosen from its action, its message and its changes to the
 links, and from the state of a subscriber that is about to act. The handler's result plays no part.

@@ -1,6 +1,6 @@
 """Check, in small scenarios, that the real handlers follow the simplified model that is proved.
 
-The proof about that model, the *abstract protocol*, carries over to a real execution if:
+The proof about the abstract protocol carries over to a real execution if:
 
 * its first state maps to a state that the abstract protocol can reach;
 * each real step maps to the abstract steps that `abstraction.py` lists for it, possibly none;

@@ -1,7 +1,7 @@
 """Confirm a failure from a fast run of asyncio programs, and turn it into a trace.
 
-Fast runs use *live objects*: real programs, with no checks of determinism. So their steps are taken
-again on the *guarded model*, which has those checks and which `check` searches.
+Fast runs use live objects, with no checks of determinism. So their steps are taken again on the
+guarded model.
 
 A *suspicion* is a liveness property that stayed unmet for long, although no cycle shows that it
 always will.

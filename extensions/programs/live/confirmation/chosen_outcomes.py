@@ -1,13 +1,12 @@
 """Speed up the confirmation of a failing run, by computing only the outcomes that the run took.
 
-A run found on real program objects (a *live run*) is repeated on the model that `check` searches.
-That model normally computes all outcomes of a handler call, and memoizes them in its *table*. A
-program cannot be copied, so each further outcome repeats all its earlier inputs. In a long run,
-that takes quadratic time.
+A live run is repeated on the guarded model. That model normally computes all outcomes of a handler
+call, and memoizes them in its *table*. A program cannot be copied, so each further outcome repeats
+all its earlier inputs. In a long run, that takes quadratic time.
 
-The live run has a *tape* for each call: the index of the option taken at each choice. Only that
-outcome is computed here. The resulting paths are real, but the model then lacks some alternatives.
-A cycle that always ignores such an alternative may wrongly seem fair.
+The live run has a tape for each call. Only the tape's outcome is computed here. The resulting paths
+are real, but the model then lacks some alternatives. A cycle that always ignores such an
+alternative may wrongly seem fair.
 """
 
 from __future__ import annotations

@@ -1,12 +1,11 @@
 """Confirm the failures that a search of asyncio programs finds, and record them as traces.
 
-For speed, searches run on real (*live*) program objects, without the guards that check determinism.
-A failure there is *unconfirmed*. It becomes a violation once its steps also fail on the *guarded
-model*, which `check` searches. That may take long, so the failure is first announced and saved as
-unconfirmed.
+For speed, searches run on live objects, without the guards that check determinism. A failure there
+is *unconfirmed*. It becomes a violation once its steps also fail on the guarded model. That may
+take long, so the failure is first announced and saved as unconfirmed.
 
-A run may end with a *calm phase*, which has no faults. A liveness property that stays unmet there
-gives a kind of failure called a suspicion.
+A run may end with a calm phase. A liveness property that stays unmet there gives a kind of failure
+called a suspicion.
 
 Any step may ask for a rebuild of the model. The search then starts a new attempt, and keeps only
 its `UnconfirmedFailures`.

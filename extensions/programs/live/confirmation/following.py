@@ -1,8 +1,8 @@
 """Confirm a run of asyncio programs, by taking its steps again on the model that `check` searches.
 
-An executor made the *live run* on real objects. It is repeated here on the model's state graph. An
-action, such as a delivery from a to b, is one step for the executor. In the graph, it has one step
-for each possible outcome.
+An executor made the run on live objects. It is repeated here on the model's state graph. An action,
+such as a delivery from a to b, is one step for the executor. In the graph, it has one step for each
+possible outcome.
 
 The problem is to pick the live run's outcome cheaply, since computing outcomes and comparing
 programs are both slow. A wrong pick may lose a failure, but cannot invent one: every path of the

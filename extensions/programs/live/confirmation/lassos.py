@@ -5,8 +5,8 @@ states that differ only in the time. If no program has used the time between the
 them can be repeated for ever (see `planned/fingerprints.py`). The run is then a *lasso*: a prefix
 and a cycle.
 
-The fast run on real objects only suggests such a pair. The *guarded model*, which `check` searches,
-compares its own two states when it confirms the lasso and whenever the trace is replayed.
+The fast run on real objects only suggests such a pair. The guarded model compares its own two
+states when it confirms the lasso and whenever the trace is replayed.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Run asyncio programs with a few chosen delays and faults, for `check --deviations` and hunts.
 
-In the *natural* run nothing is late or broken. A *deviation* is one departure from it, such as a
-late message or a crash. A *plan* lists the deviations of one run. Read the modules in this order:
+Read the modules in this order:
 
 * `plans.py` defines plans and their cost.
 * `execution.py` runs one plan. `start_up.py` lets servers start before their clients.
@@ -11,5 +10,5 @@ late message or a crash. A *plan* lists the deviations of one run. Read the modu
 * `cycles.py` detects that a plan would only repeat another.
 * `known_states.py` ends a run in a state that an earlier run has explored. `lookout.py` looks
   states up there, by the digests of `fingerprints.py`.
-* `improvised.py` picks deviations during the run, without a plan, for random testing (a *hunt*).
+* `improvised.py` picks deviations during the run, without a plan, for a hunt.
 """

@@ -1,8 +1,7 @@
 """List the ways to add one more delay, fault or reordering to a run, for `check --deviations`.
 
-The *natural* event is the one that comes next if nothing goes wrong. Anything else is a
-*deviation*. A plan lists the deviations of one run, and its *level* is their total cost. To *offer*
-a deviation is to give the search a new plan that includes it.
+The natural event is the one that comes next if nothing goes wrong. A plan's level is the total cost
+of its deviations. To *offer* a deviation is to give the search a new plan that includes it.
 
 Every enabled event and every option of a choice is offered, so a high enough level reaches any run.
 A deviation usually costs one, but two if it is unlikely to show anything new. An example is

@@ -1,8 +1,8 @@
 """Make the search inject delays and faults late in a run, just where something is about to change.
 
-The search normally tries no such *deviations* once a loop only repeats itself. But the tenth poll
-does matter if a token expires just after it. Two kinds of moment matter in this way: a slow timer
-fires, or a value comes closest to a limit (as in `if sent >= 100`).
+The search normally tries no deviations once a loop only repeats itself. But the tenth poll does
+matter if a token expires just after it. Two kinds of moment matter in this way: a slow timer fires,
+or a value comes closest to a limit (as in `if sent >= 100`).
 
 If a run has tried no deviations at such a moment, it makes an *appointment*. That is a further run,
 which goes to that time and tries deviations there. Getting there counts as no deviation. If the way

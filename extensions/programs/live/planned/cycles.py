@@ -1,13 +1,12 @@
 """Detect when a delay or fault in a later round of a polling loop would show nothing new.
 
 Suppose that workers poll for a job that is due after 31 s. No state repeats, since the job's timer
-comes closer. But the rounds may differ in nothing else. If no program uses the time, the fault-free
-(natural) run is then in a `Cycle` until that fixed deadline.
+comes closer. But the rounds may differ in nothing else. If no program uses the time, the natural
+run is then in a `Cycle` until that fixed deadline.
 
-The search tries each delay or fault (*deviation*) in each round. The same deviation in a later
-round is an *echo*. An echo has the same effects as in the first round, only later. That matters
-only if the effects last until the deadline: a late reply may start a backoff that ends just as the
-job comes.
+The search tries each deviation in each round. The same deviation in a later round is an *echo*. An
+echo has the same effects as in the first round, only later. That matters only if the effects last
+until the deadline: a late reply may start a backoff that ends just as the job comes.
 
 A run is *steady* once it repeats with the cycle's period again. An echo that is steady before the
 deadline can be skipped.

@@ -1,9 +1,8 @@
-"""Run asyncio programs once with a given list of delays and faults, and propose further runs.
+"""Run asyncio programs once by a given plan, and propose further runs.
 
-The list is a *plan*, and each delay or fault is a *deviation*. The plan's moves say what to do at
-certain numbered points of the run. Everywhere else the run takes the *natural* event, which comes
-next if nothing goes wrong. After its last move, the run offers the search new plans (`branches`),
-each with one more deviation.
+The plan's moves say what to do at certain numbered points of the run. Everywhere else the run takes
+the natural event, which comes next if nothing goes wrong. After its last move, the run offers the
+search new plans (`branches`), each with one more deviation.
 
 A `Hold` is a delay in progress. An `Appointment` is a later time at which to try deviations, as
 when a slow timer fires.

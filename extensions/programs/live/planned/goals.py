@@ -1,8 +1,8 @@
 """Judge the liveness properties of a run with planned delays and faults that never ends by itself.
 
-A property passes if it was true for the latter half of the steps since the last delay or fault
-(*deviation*). Otherwise the run gets a long, fault-free extension (`CalmPhase`). A property that is
-still unmet then is *suspected* to fail.
+A property passes if it was true for the latter half of the steps since the last deviation.
+Otherwise the run gets a long, fault-free extension (`CalmPhase`). A property that is still unmet
+then is *suspected* to fail.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Run asyncio programs with delays and faults that are chosen during the run, for random testing.
 
-A planned run places each such *deviation* by its number of steps from the start. Dropping one would
+A planned run places each deviation by its number of steps from the start. Dropping one would
 displace all later ones. Here each deviation has a *cue* instead, such as "the third time that a
 message from a to b is next". Most cues keep their meaning when another deviation is dropped, so a
 failing run can be shrunk.

@@ -1,9 +1,8 @@
 """Remember the states of runs without failures, so that later runs can stop in those states.
 
-Most injected delays and faults (*deviations*) are forgotten within a few steps: a client
-reconnects, and all is as before. So a run stores a `Mark` for states in which it only waits for
-time to pass. The mark sums up the rest of that run. A later run with no deviation left may stop at
-such a state.
+Most deviations are forgotten within a few steps: a client reconnects, and all is as before. So a
+run stores a `Mark` for states in which it only waits for time to pass. The mark sums up the rest of
+that run. A later run with no deviation left may stop at such a state.
 
 Stopping must not change what a run finds, or which further runs (*branches*) it proposes. The
 earlier run must also have gone at least as far as the later run would. `Mark.covers` tests both.

@@ -1,4 +1,4 @@
-"""Record the delays and faults (*deviations*) of one run, to list them atop its counterexample."""
+"""Record the deviations of one run, to list them atop its counterexample."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """Define the plans of `check --deviations`, each of which describes one run of asyncio programs.
 
-In the *natural* run nothing is late or broken. A *deviation* is one departure from it, such as a
-delay or a crash. A plan lists a run's deviations as moves, e.g. "delay this message by 2 s". The
-plan's *level* is its number of deviations. An unlikely deviation counts as several.
+A plan lists a run's deviations as moves, e.g. "delay this message by 2 s".
 
 Plans hold no states or step indices, so they are small and stay valid if the model is rebuilt.
 Times are in microseconds.

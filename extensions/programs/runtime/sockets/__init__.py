@@ -1,8 +1,6 @@
 """Sockets in memory, on which asyncio's own transports, servers and streams run during a check.
 
 They behave like those of Linux, and `tests/extensions/programs/test_loopback.py` compares the two.
-Each node has a *kernel*, which owns its sockets and exchanges *segments* (packets) with other
-kernels.
 
 Each TCP stream between two nodes is one connection of the network (`programs/model/streams.py`). It
 begins with TCP's three-way handshake, so a client can be connected before its server accepts. A

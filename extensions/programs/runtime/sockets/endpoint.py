@@ -6,12 +6,11 @@ passes to the network.
 
 * No call waits. It raises EAGAIN instead. On a blocking socket, it ends the check with an error.
 * Where Linux's answer depends on timing, `may_happen` has the search try both answers.
-* The *window* is how many bytes may be unread. A writer stops when it has filled the window ("last
-  data"), or when the reader says "window full". It goes on at "window open".
+* A writer stops when it has filled the window ("last data"), or when the reader says "window full".
+  It goes on at "window open".
 * While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
 
-A *dial* is an attempt to connect. A *job* is a function that the program gave to an executor;
-`RUNNING.job` is set while it runs.
+`RUNNING.job` is set while a job runs.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The simulated network stack of one program: it owns the sockets, and routes their packets.
 
-A `Kernel` is the selector of the program's event loop. It also exchanges packets, called
-*segments*, with other nodes through the checker's network. Opening a TCP connection (a *dial*)
-takes three segments: "connect", "accept" (or "refuse") and "confirm". The server makes its socket
-only at "confirm". A connection is identified by (peer node, number).
+A `Kernel` is the selector of the program's event loop. It also exchanges segments with other nodes
+through the checker's network. A dial takes three segments: "connect", "accept" (or "refuse") and
+"confirm". The server makes its socket only at "confirm". A connection is identified by (peer node,
+number).
 
 What a step sends waits in `outbox` until the step ends. A `Send` travels on a link or a connection,
 a `Post` outside any connection, and a `Close` ends a connection. The search may crash the program

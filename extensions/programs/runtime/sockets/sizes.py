@@ -3,9 +3,9 @@
 Real TCP may split data anywhere, but the search cannot try every byte. So only a write that is
 longer than a real TCP segment is split, and only at a few representative places.
 
-The *window* is how many bytes may be unread. We keep no running count of bytes, or states would
-never repeat. Instead a sender stops when it has written a whole window in one step, or when the
-receiver reports a full window. It goes on once the receiver has made room.
+We keep no running count of the unread bytes, or states would never repeat. Instead a sender stops
+when it has written a whole window in one step, or when the receiver reports a full window. It goes
+on once the receiver has made room.
 """
 
 from __future__ import annotations

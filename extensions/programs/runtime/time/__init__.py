@@ -5,8 +5,9 @@ If states held the absolute time, a heartbeat would make new states forever. If 
 away each timer is. The search watches what the program does with the time, and restarts with more
 detail if that turns out to matter.
 
-A *reading* is a result of `time.time()` or the like. It is usually a *stand-in*: an object that
-poses as a number and reports how it is used. `bare(revealed(t))` is the real number.
+For a reading `t`, `bare(revealed(t))` is the real number. A reading after a message is *inexact*,
+since a real message may arrive at any time. Searches that make one execution at a time give all
+programs a *common clock*.
 
     timeline     the current time, which the other parts share
     timers       the callbacks that wait for a deadline

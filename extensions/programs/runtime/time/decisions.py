@@ -1,6 +1,6 @@
 """Detect code that branches on a date, as opposed to only storing or sending it.
 
-In the model, no time passes between timers. So a date that is made after a message is *inexact*: it
+In the model, no time passes between timers. So a date that is made after a message is inexact: it
 could really be later. That deserves a warning only if some code acts on the date, and most dates
 are a `created_at` that nothing compares. Once a program has made an inexact date, the search
 restarts, and traces the bytecode of all programs and properties for a *decision*:

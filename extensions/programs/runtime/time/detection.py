@@ -1,8 +1,5 @@
 """Detect code that notices that a simulated clock returns an imitation of a number.
 
-In a checked program, `time.time()` and the like usually return a *stand-in*: an object that poses
-as a number and reports how it is used. We call any result of a clock a *reading*.
-
 A stand-in cannot itself see two uses that give it away. One is `type(t)`. The other is C code that
 rejects it with an error, which the program may catch. This module watches for both, through
 `sys.monitoring` or, on Python 3.11, through `tracing`.

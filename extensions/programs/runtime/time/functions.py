@@ -1,7 +1,7 @@
 """Stubs that make `time.time()`, `datetime.now()` and the like use a program's simulated clock.
 
-The result, a *reading*, is usually an object that poses as a number and reports how it is used.
-`bare(revealed(t))` converts it to a real number, after which states must hold the absolute time.
+The result is usually a stand-in. `bare(revealed(t))` converts it to a real number, after which
+states must hold the absolute time.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Objects that `time.time()` returns in place of floats, to see what a program does with the time.
 
 If states held the absolute time, a periodic program would have infinitely many. So a state holds
-only the age of each clock *reading* (an `Instant`). Readings older than `clock.memory` are
+only the age of each clock reading (an `Instant`). Readings older than `clock.memory` are
 *forgotten*: they all count as equal.
 
 Each operation still gives the exact result. If that result depends on more than the state holds,
@@ -15,8 +15,8 @@ The simulated clock stands still between timers, unlike a real one. That has two
 
 * On a real clock, `now - sent > 5` is true after `sleep(5)`. Here the later reading wins such a
   tie. Adding a tiny delay instead would make every round of a loop a new state.
-* A real message may arrive at any moment. A number that depends on that moment is *inexact*, and
-  its `Slack` says how it could differ. `clock.uses` warns if the program relies on it.
+* A real message may arrive at any moment. A number that depends on that moment is inexact, and its
+  `Slack` says how it could differ. `clock.uses` warns if the program relies on it.
 
 `clock.time.now` is in nanoseconds, and starts at `EPOCH`. A clock's *origin* is what it shows then.
 Every reading lies between half of its origin and `LATEST`. Uses of a reading by the checker itself

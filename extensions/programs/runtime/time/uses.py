@@ -1,8 +1,7 @@
 """Warn if a program could notice that its simulated clock stands still between timers.
 
-A real message may arrive at any time, so a *reading* of the clock after a message is *inexact*.
-Most readings are only logged, stored or used as deadlines, which is harmless. Three uses get a
-warning:
+Most inexact readings are only logged, stored or used as deadlines, which is harmless. Three uses
+get a warning:
 
 * a comparison that always had the same outcome, although more time could change it,
 * sending the reading,

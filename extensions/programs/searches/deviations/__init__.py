@@ -1,8 +1,7 @@
 """Check all executions of the user's programs in which at most K things go wrong.
 
-In the *natural run*, nothing goes wrong. A *deviation* is one departure from that run, such as a
-delay or a crash. Most real bugs need only a few, and this search needs no finite state space. A
-*plan* lists the deviations of one execution, and `live/planned/` runs it. Read in this order:
+Most real bugs need only a few deviations, and this search needs no finite state space.
+`live/planned/` runs each plan. Read in this order:
 
 * `levels.py` proposes the plans, those with the fewest deviations first.
 * `runner.py` executes a plan, and `outcomes.py` says what the search keeps of the execution.
@@ -12,4 +11,7 @@ delay or a crash. Most real bugs need only a few, and this search needs no finit
 * `epilogue.py` advances the clock to timers and deadlines beyond the end of an execution.
 * `journeys.py` advances the clock so that deviations can be tried near those timers.
 * `cluster.py` executes plans on Spark, and `stored.py` serializes their outcomes.
+
+A *fact* is something recorded for the verdict, such as a warning. A *jump* moves the clock ahead
+over rounds of the programs' loops.
 """

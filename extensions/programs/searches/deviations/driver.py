@@ -1,8 +1,8 @@
 """Run the search that tries all executions with a few delays or faults, and collect its findings.
 
-A delay or fault is called a *deviation*. The search goes *level* by level: first no deviation, then
-one, and so on. For each execution it follows a *plan*, which lists the deviations to make. It can
-pause and resume, so that a command can let it take *turns* with another search.
+The search goes level by level: first no deviation, then one, and so on. For each execution it
+follows a plan. It can pause and resume, so that a command can let it take *turns* with another
+search.
 
 The two searches share results, but not a model, since only this one needs all nodes' clocks to
 advance together. Each trace therefore records which version of the model it replays on. The model

@@ -2,7 +2,7 @@
 
 `check --deviations` ends an execution once it is *calm*: only endless loops, such as heartbeats,
 still run. But an hourly key rotation lies 36,000 rounds away if a loop wakes ten times a second. So
-the execution gets an *epilogue*, in which the clock *jumps* from one slow timer to the next. The
+the execution gets an *epilogue*, in which the clock jumps from one slow timer to the next. The
 loops get one round for each jump. A lease may expire without any timer, so if a program reads its
 clock, the jumps go on for about a month.
 

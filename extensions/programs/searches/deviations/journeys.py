@@ -1,7 +1,7 @@
 """Fast-forward an execution to a distant timer, so that delays and faults can be tried there.
 
-A *plan* describes one execution. It may have an *appointment*: a distant time at which something
-changes, such as a token's expiry. The clock *jumps* ahead to get there.
+A plan may have an appointment at a distant time, such as a token's expiry
+(`live/planned/appointments.py`). The clock jumps ahead to get there.
 
 A jump can break a correct program, whose heartbeats then seem to be missing. So the appointment is
 first visited with no further delay or fault. If that fails, it is repeated with shorter jumps, and

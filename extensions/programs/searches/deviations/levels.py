@@ -1,10 +1,8 @@
 """Order the search: first the execution with no delay or fault, then all with one, and so on.
 
-A *plan* lists the delays and faults (*deviations*) of one execution. Its *level* is their number,
-where an unlikely one counts as several. Each execution proposes further plans, its *branches*, so
-plans form a tree. Level 2 of a cluster has millions, too many to keep. So this is iterative
-deepening: each level walks the tree from its root, and repeats the few executions of lower levels
-to get their branches again.
+Each execution proposes further plans, its *branches*, so plans form a tree. Level 2 of a cluster
+has millions, too many to keep. So this is iterative deepening: each level walks the tree from its
+root, and repeats the few executions of lower levels to get their branches again.
 
 A rebuild of the model or Ctrl-C may interrupt any execution. So a plan stays on the stack until its
 outcome has been processed.

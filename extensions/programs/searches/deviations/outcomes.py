@@ -1,4 +1,4 @@
-"""Summarize one execution for the search that tries delays and faults (*deviations*).
+"""Summarize one execution for the search by deviations.
 
 The summary is plain data, so a worker process can send it to the main process.
 """

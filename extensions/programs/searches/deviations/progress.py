@@ -1,8 +1,8 @@
-"""Report the progress of the search by deviations (delays and faults), with an estimated total.
+"""Report the progress of the search by deviations, with an estimated total.
 
-*Level* K is all executions with K deviations. A level often doubles while it runs, because an
-execution can add others, such as the same delay with another length. The estimate assumes that each
-waiting execution will add the average number so far.
+A level often doubles while it runs, because an execution can add others, such as the same delay
+with another length. The estimate assumes that each waiting execution will add the average number so
+far.
 
 It ignores what the added executions will add in turn, since that overshoots. Halfway through a
 level of 157 executions, the estimate was 137, or 260 with those included.

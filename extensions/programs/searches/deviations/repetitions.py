@@ -1,7 +1,6 @@
-"""Skip redundant executions in the search that tries delays and faults (*deviations*).
+"""Skip redundant executions in the search by deviations.
 
-A *plan* lists the deviations of one execution, and its *level* is their number. At the highest
-level, two kinds of plan are skipped:
+At the highest level, two kinds of plan are skipped:
 
 * A longer delay that shows nothing new. For example, a client may be in the same state after each
   attempt to reconnect. A plan's `Fork` is the state from which it prolongs a delay. The plan is

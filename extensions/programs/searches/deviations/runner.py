@@ -1,8 +1,7 @@
-"""Run single executions for the search that tries delays and faults (*deviations*).
+"""Run single executions for the search by deviations.
 
-A *plan* lists the deviations of one execution, and its *level* is their number. The main process
-and each worker have a `PlanRunner`. In `check --deviations`, an execution also gets an *epilogue*,
-which fast-forwards the clock to test slow timers.
+The main process and each worker have a `PlanRunner`. In `check --deviations`, an execution also
+gets an epilogue, to test slow timers (`epilogue.py`).
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Run the search that tries delays and faults in several processes, with the same result as in one.
 
-A *plan* lists the delays and faults of one execution. Workers only run plans *speculatively*. The
-main process still takes the plans one by one, in its own order. It uses a worker's outcome if the
-execution cannot affect the verdict, and otherwise runs the plan itself. So failures, warnings and
-assumptions all arise in one process, and need no merging.
+Workers only run plans *speculatively*. The main process still takes the plans one by one, in its
+own order. It uses a worker's outcome if the execution cannot affect the verdict, and otherwise runs
+the plan itself. So failures, warnings and assumptions all arise in one process, and need no
+merging.
 
 An execution can affect the verdict if it fails, raises, changes the `PlanTerms`, or records a new
-*fact*, such as a warning (see `knowledge`). Most executions only run known code in another order.
+fact (see `knowledge`). Most executions only run known code in another order.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Give each socket write of a trace a readable text, such as "POST /charges" in place of bytes.
 
 A `Transcript` joins the writes of each connection into two streams, one for each direction, and
-decodes them as HTTP, Redis or MQTT. That gives *units*, such as the head of a request or one
-command. A write is described by the units that it overlaps. Long values are shortened, but keep the
-parts that differ from similar values in the trace.
+decodes them as HTTP, Redis or MQTT. A write is described by the decoded units that it overlaps.
+Long values are shortened, but keep the parts that differ from similar values in the trace.
 """
 
 from __future__ import annotations

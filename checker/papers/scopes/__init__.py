@@ -1,8 +1,7 @@
 """Check a publish/subscribe protocol on all small networks, under any number of moves.
 
-A *move* is an action of the environment, such as a broker's migration. Deep bugs need many moves,
-of which only a few overlap. So a *scope* bounds the size of the network and the overlap of moves,
-but not their number.
+Deep bugs need many moves, of which only a few overlap. So a scope bounds the size of the network
+and the overlap of moves, but not their number.
 
 Each state is rewritten to a *normal form* (`papers/normal/`), for example by renumbering its
 sequence numbers, which makes the states finite. This relies on *premises* about the protocol's

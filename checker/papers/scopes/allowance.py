@@ -1,7 +1,7 @@
-"""Limit how many moves may overlap in the exhaustive search of small networks (a *scope*).
+"""Limit how many moves may overlap in a scope.
 
-A move is an action of the environment, such as a migration. Each state stores an `Allowance` of
-moves. It is refilled once nothing is pending or, with `--pending`, once little is.
+Each state stores an `Allowance` of moves. It is refilled once nothing is pending or, with
+`--pending`, once little is.
 
 Publishing usually needs no limit, since an event is published again only after it has left the
 network. But a user's protocol may answer an event with an *echo*: a message that does not name the

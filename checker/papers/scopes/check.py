@@ -1,6 +1,5 @@
 """Run `roamcheck check --brokers N`, which checks a protocol on all networks of the given sizes.
 
-A *scope* is all networks of one size, with a bound on how many moves (such as migrations) overlap.
 The scopes are searched in turn, and each property gets one verdict for all of them.
 """
 

@@ -1,4 +1,4 @@
-"""Name the events that are published in the exhaustive search of small networks (a *scope*).
+"""Name the events that are published in a scope.
 
 A scope allows any number of publications, but must have finitely many states. So it reuses a few
 event names. An event is *in play* from its publication until it has been delivered and nothing

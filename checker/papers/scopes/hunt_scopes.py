@@ -1,8 +1,7 @@
-"""Add exhaustive searches of small networks to a time-limited hunt (a search by random runs).
+"""Add searches of scopes to a time-limited hunt.
 
-A *scope* is all networks of one size, with a bound on how many moves overlap. The *ladder* is a
-fixed list of ever more costly scopes. Their search takes turns with the random runs,
-and finds deep bugs that those miss.
+The *ladder* is a fixed list of ever more costly scopes. Their search takes turns with the random
+runs, and finds deep bugs that those miss.
 """
 
 from __future__ import annotations

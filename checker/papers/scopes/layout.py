@@ -1,4 +1,4 @@
-"""Adapt two kinds of step to the exhaustive search of all small networks (a *scope*).
+"""Adapt two kinds of step to the search of a scope.
 
 * Linking. When broker A links to broker B, B only records the link. So the step appends the call
   `link_up` to B without reading B's state. One cached result then serves for all states of B.

@@ -1,4 +1,4 @@
-"""Make publishing an event a single step, in the exhaustive search of small networks (a *scope*).
+"""Make publishing an event a single step in a scope.
 
 An event that waits on the publisher's link is equivalent to one that is published later. So one
 step runs the publisher's real steps until the broker has handled the event.

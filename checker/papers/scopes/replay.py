@@ -1,4 +1,4 @@
-"""Confirm a failure from the exhaustive search of small networks (a *scope*) by replaying it.
+"""Confirm a failure from the search of a scope by replaying it.
 
 That search is simplified: it renumbers sequence numbers and reuses event names. The replay uses
 real numbers and a new event for each publication, as random runs do. A failure is reported only if

@@ -1,8 +1,7 @@
 """Hold the results of checking a protocol on all small networks.
 
-A *scope* is all networks of one size. Its search uses *reductions*, which merge states that behave
-alike. Each reduction is sound only if the protocol's code meets a *premise*, such as "no handler
-depends on the names of brokers".
+The search of a scope uses *reductions*, which merge states that behave alike. Each reduction is
+sound only if the protocol's code meets its premise.
 """
 
 from __future__ import annotations

@@ -1,13 +1,13 @@
-"""Turn a failing random run into a *finding*: a small scenario, a replayed trace and a cause.
+"""Turn a failing random run into a finding.
 
 `ScenarioHunter` connects the papers' protocols to the generic loop that runs seeds and shrinks
-failures. If the user has changed the protocol (a *variant*), a finding also has a *blame*. The
-failure is "inherited" if the unchanged protocol, the *base*, fails too, and otherwise "own".
+failures. A variant's finding also has a *blame*: "inherited" if the base fails too, and otherwise
+"own".
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -32,17 +32,20 @@ from roamcheck.model.papers.scenario import Scenario, to_toml
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.spec.own import strings_in
 
 from .blame import BLAMES, Blame, blame_keeper, judge_base, own_failures, recorded_run, run_outcome
 from .causes import cause_by_moves, cause_of
 from .confirmation import BaseOutcome, verdict_of
 from .hunter import Hunter
 from .monitor import AT_REST, NEVER_AT_REST
+from .network import RunningBrokers
 from .reach import VariantReach
 from .regressions import regression_run
 from .runs import BrokerRun
 from .scenarios import config_of
 from .shrinking import shrink
+from .steps import InPlace
 
 NEED_OWED_EVENT = ("delivered", "eventual-delivery")
 BASE_OUTCOMES = {
@@ -236,7 +239,7 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
             others = own[1:] if run.failure in own else ()
             run = replace(run, failures=(run.failure, *others))
         title = f"{hunt.config.scenario.name}-{name.replace('_', '-')}"
-        config = config_of(hunt.config, run, title, run.at_rest)
+        config = config_of(hunt.config, run, title, sent_events(hunter, run))
         system = ScenarioSystem(config, mutant=hunt.mutant, selected=hunt.selected)
         builder = system.builder()
         result = builder.with_layout(partial(confirmed, builder, run, hunt.strategy))
@@ -250,6 +253,21 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
             scenario=found_with(config.scenario, config.variant, hunt.mutant),
             base=judge_base(hunter, run, config.scenario) if hunt.has_base else None,
         )
+
+
+def sent_events(hunter: Hunter, run: BrokerRun) -> set[str]:
+    """Return the events that the run's messages name. A handler may send an unpublished one."""
+    names: set[str] = set()
+
+    class Listening(InPlace):  # `InPlace.sent` lacks the messages on instant links
+        def send(self, node: str, sends: Sequence[Any]) -> None:
+            names.update(strings_in(tuple(sends)))
+            super().send(node, sends)
+
+    network = RunningBrokers(hunter.rules, hunter.checks, run.setup, execution=Listening)
+    for step in run.steps:
+        network.take(step)
+    return names.intersection(hunter.layout.rules.matching)
 
 
 def shortest_burst(hunter: Hunter, run: BrokerRun) -> BrokerRun:

@@ -1,7 +1,4 @@
-"""Translate a random test run into a scenario that the exhaustive checker can replay.
-
-A scenario lists a network and its *moves*: the environment's actions, such as link failures.
-"""
+"""Translate a random test run into a scenario that the exhaustive checker can replay."""
 
 from __future__ import annotations
 
@@ -29,12 +26,12 @@ BACKWARD_ACTIONS = ("return", "acknowledge", "doubt")
 
 
 def config_of(
-    config: ScenarioConfig, run: BrokerRun, name: str, at_rest: Collection[int] = ()
+    config: ScenarioConfig, run: BrokerRun, name: str, sent_events: Collection[str] = ()
 ) -> ScenarioConfig:
     """Return a hunt's `config` with the scenario that lists the run's moves, in their order.
 
-    The moves at the positions `at_rest` of `run.steps` wait for quiescence. The scenario records
-    the protocol, readings and assumptions, so `check` needs an option only for a variant or mutant.
+    The scenario records the protocol, readings and assumptions, so `check` needs an option only for
+    a variant or mutant. It declares `sent_events` even if no move publishes them.
     """
     setup = run.setup
     moves: list[ScenarioMove] = []
@@ -42,12 +39,14 @@ def config_of(
         if is_move(step):
             move = listed_move(setup, step, move_id(len(moves)))
             if moves:
-                when = "quiescent" if position in at_rest else "any"
+                when = "quiescent" if position in run.at_rest else "any"
                 move = replace(move, after=(moves[-1].id,), when=when)
             moves.append(move)
     filters = {f for placement in setup.subscribers.values() for f in placement.filters}
     filters |= {move.filter for move in moves if move.filter}
-    events = sorted((event, client) for action, client, event in run.steps if action == "publish")
+    # An event needs a source. If no move publishes the event, any client will do.
+    sources = {e: client for e in sent_events for client in (*setup.subscribers, *setup.publishers)}
+    sources |= {e: client for action, client, e in run.steps if action == "publish"}
     actions = [action for action, _, _ in run.steps]
     scenario = Scenario(
         name=name,
@@ -60,7 +59,9 @@ def config_of(
             ScenarioSubscriber(s, *setup.subscribers[s]) for s in sorted(setup.subscribers)
         ),
         publishers=tuple(ScenarioPublisher(p, b) for p, b in sorted(setup.publishers.items())),
-        events=tuple(ScenarioEvent(e, client, attributes_of(e, filters)) for e, client in events),
+        events=tuple(
+            ScenarioEvent(e, sources[e], attributes_of(e, filters)) for e in sorted(sources)
+        ),
         moves=tuple(moves),
         free=Free(losses=actions.count("lose"), repeats=actions.count("repeat")),
     )

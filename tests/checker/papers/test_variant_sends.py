@@ -128,6 +128,22 @@ def test_a_subscriber_may_publish_from_a_handler(tmp_path, links):
     assert "no-duplicate" in violated(result)
 
 
+@pytest.mark.parametrize("links", ["instant", "queued"])
+def test_a_hunt_replays_an_event_that_only_a_handler_publishes(links):
+    def on_pub(s, m, rules):
+        sends = () if m.event == "e3" else (Pub("e3"),)
+        return clients.ClientReaction(s.accepted(m.event), sends)
+
+    result = roamcheck.search(
+        protocol=variant("mft-pubsub-r", subscriber_handlers={Pub: on_pub}),
+        assumptions={"client-links": links},
+        properties=["no-phantom"],
+        brokers="1-2",
+        examples=10,
+    )
+    assert (result.exit_code, result["no-phantom"].failed) == (1, True)
+
+
 def test_a_publisher_with_an_acknowledged_link_ignores_a_message():
     def on_mig(i, z, m, rules):
         i, sends = mftr_alg3_filters.on_mig(i, z, m, rules)

@@ -1,8 +1,7 @@
 """Store a Markov decision process (MDP) in arrays, and run graph algorithms on it.
 
-In each state, a scheduler picks a *choice*, whose successor depends on whether a message is lost.
-The algorithms here need only the edges, not their probabilities. They find, for example, the *end
-components*: sets of states in which a scheduler can stay forever.
+The successor of a choice depends on whether a message is lost. The algorithms here need only the
+edges, not their probabilities. They find, for example, the end components.
 """
 
 from __future__ import annotations
@@ -179,23 +178,23 @@ def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
     waiting: list[list[int]] = [changed, *([] for _ in SEARCH_LIMITS)]  # by limit
     is_closed = bytearray(mdp.states)
     allowance = mdp.states
-    level = 0
-    too_large: set[int] = set()  # states seen by a failed search at this level; skip them
-    while level < len(SEARCH_LIMITS) and allowance > 0:
-        if not waiting[level]:
-            level += 1
+    stage = 0
+    too_large: set[int] = set()  # states seen by a failed search at this stage; skip them
+    while stage < len(SEARCH_LIMITS) and allowance > 0:
+        if not waiting[stage]:
+            stage += 1
             too_large = set()
-        elif is_closed[start := waiting[level].pop()]:
+        elif is_closed[start := waiting[stage].pop()]:
             continue
         elif start in too_large:
-            waiting[level + 1].append(start)
-        elif len(found := explore(start, SEARCH_LIMITS[level])) > SEARCH_LIMITS[level]:
-            waiting[level + 1].append(start)
+            waiting[stage + 1].append(start)
+        elif len(found := explore(start, SEARCH_LIMITS[stage])) > SEARCH_LIMITS[stage]:
+            waiting[stage + 1].append(start)
             too_large |= found
             allowance -= len(found)
         else:
             allowance += 16 * len(found)
-            level = 0
+            stage = 0
             too_large = set()
             for state in found:
                 is_closed[state] = True

@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcheck.model.compiler.dialling import peers_of
 from roamcheck.model.network import Change, Crash
-from roamcheck.model.runtime.connections import Plan
+from roamcheck.model.runtime.connections import ConnectionPlan
 from roamcheck.model.runtime.environment import TcpEnvironment
 from roamcheck.model.runtime.moves import RuntimeMove
 
@@ -69,7 +69,7 @@ class TcpCluster(Cluster):
         """Return whether the node has a link request, or has yet to learn of a connection."""
         return bool(self.view.table.requests(node) or self.view.table.unaware_of(node))
 
-    def request_plans(self, node: str) -> list[Plan]:
+    def request_plans(self, node: str) -> list[ConnectionPlan]:
         return self.view.table.serve(node, self.view.unreachable_from(node))
 
     def would_fail(self, node: str) -> bool:
@@ -85,7 +85,7 @@ class TcpCluster(Cluster):
         await self.nodes[node].request("hold")  # its queue is now up to date
         requested = [peer for request in table.requests(node)[:1] for peer in peers_of(request)]
 
-        def plans() -> list[Plan]:
+        def plans() -> list[ConnectionPlan]:
             learning = [plan for peer in table.unaware_of(node) for plan in table.learn(node, peer)]
             return [*learning, *self.request_plans(node)]
 
@@ -116,7 +116,11 @@ class TcpCluster(Cluster):
         return await self.perform(lambda: table.apply(change), ends, actor, action)
 
     async def perform(
-        self, plans: Callable[[], list[Plan]], names: Iterable[str], actor: str, action: str
+        self,
+        plans: Callable[[], list[ConnectionPlan]],
+        names: Iterable[str],
+        actor: str,
+        action: str,
     ) -> bool:
         """Pause the nodes `names`, and apply a random one of `plans()`. Return False if there is
         none.
@@ -140,7 +144,7 @@ class TcpCluster(Cluster):
         await self.broadcast("go", held - calls.keys())  # "relink" has resumed the rest
         return bool(options)
 
-    async def change_sockets(self, plan: Plan) -> None:
+    async def change_sockets(self, plan: ConnectionPlan) -> None:
         """Record `plan` in the driver's view, and end and open the connections that it names."""
         self.view.commit(plan)
         for node, peer, number, is_graceful in plan.severed:

@@ -5,9 +5,8 @@ end of file, and then its `link_down` handler runs. If a fault ended the connect
 drops a random number of its last unhandled messages.
 
 A `ConnectionTable` numbers the connections, and plans which of them open and close. In a test run,
-the directing process (the *driver*) keeps that table; otherwise each node keeps its own. A new
-socket has a temporary negative number, and delivers nothing until a handler such as `link_up` has
-been told of it.
+the driver keeps that table; otherwise each node keeps its own. A new socket has a temporary
+negative number, and delivers nothing until a handler such as `link_up` has been told of it.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from typing import Any
 
 from roamcheck.model.compiler.dialling import Request
 from roamcheck.model.network import Change, Crash
-from roamcheck.model.runtime.connections import ConnectionTable, LinkCall, Plan
+from roamcheck.model.runtime.connections import ConnectionPlan, ConnectionTable, LinkCall
 
 from .node import SocketNode
 from .wire import Connection, LineCodec, Link
@@ -162,7 +161,7 @@ class TcpNode(SocketNode):
             accepted[0].end()
             self.table.hang_up(self.name, peer, accepted[0].number)
 
-    def follow(self, plan: Plan, moves: str) -> None:
+    def follow(self, plan: ConnectionPlan, moves: str) -> None:
         """Apply link changes planned by the node's own `ConnectionTable`, and call their handlers.
 
         The plan's new sockets must already be attached.

@@ -1,10 +1,10 @@
 """Track the TCP connections of a simulated or real run, by the same rules as the model checker.
 
 A `ConnectionTable` runs the checker's own TCP code (`compiler/faults/tcp.py`), but holds no
-messages or node states and calls no handlers. Instead, each step returns a `Plan`, which says what
-the nodes and their sockets must do.
+messages or node states and calls no handlers. Instead, each step returns a `ConnectionPlan`, which
+says what the nodes and their sockets must do.
 
-If a *driver* coordinates the run, it has one table for all nodes. Otherwise each node has its own
+If a driver coordinates the run, it has one table for all nodes. Otherwise each node has its own
 table, and updates it from its sockets.
 """
 
@@ -36,7 +36,7 @@ class LinkCall(NamedTuple):
 
 
 @dataclass(slots=True)
-class Plan:
+class ConnectionPlan:
     """What the nodes must do for one step. They do it in the order of these fields."""
 
     values: Mapping[SlotName, Any]  # the table's contents after the step
@@ -83,9 +83,9 @@ class Planner(TcpExecution):
         self.events.append((node, "call", (LinkCall(event, arguments, connection, ends),)))
 
 
-def plan_of(step: StepExecution | Outcome) -> Plan:
-    """Return the `Plan` for a finished step: its ended connections, dials and handler calls."""
-    plan = Plan(step.values)
+def plan_of(step: StepExecution | Outcome) -> ConnectionPlan:
+    """Return the plan for a finished step: its ended connections, dials and handler calls."""
+    plan = ConnectionPlan(step.values)
     for node, kind, arguments in step.events:
         if kind == "sever":
             peer, number, is_graceful = arguments
@@ -126,7 +126,7 @@ class ConnectionTable:
         step.values["unreachable",] = unreachable
         return step
 
-    def commit(self, plan: Plan) -> None:
+    def commit(self, plan: ConnectionPlan) -> None:
         self.values = {**plan.values}
 
     def links(self, node: str) -> set[str]:
@@ -163,7 +163,7 @@ class ConnectionTable:
 
     # ---- plans -----------------------------------------------------------------------------------
 
-    def serve(self, node: str, unreachable: Collection[str]) -> list[Plan]:
+    def serve(self, node: str, unreachable: Collection[str]) -> list[ConnectionPlan]:
         """Return the alternative plans for the node's first request to open or close a connection.
 
         The list is empty if there is no request, or it must wait.
@@ -173,7 +173,7 @@ class ConnectionTable:
         outcomes = self.begin_step(unreachable).serve_request(node)
         return [plan_of(outcome) for outcome in outcomes if isinstance(outcome, Outcome)]
 
-    def learn(self, node: str, other: str) -> list[Plan]:
+    def learn(self, node: str, other: str) -> list[ConnectionPlan]:
         """Return the plans in which the node learns of one new connection to `other`.
 
         The connections that `other` has opened arrive in order, as on a listening socket.
@@ -188,13 +188,13 @@ class ConnectionTable:
             plans.append(plan_of(step))
         return plans
 
-    def apply(self, change: Change) -> list[Plan]:
+    def apply(self, change: Change) -> list[ConnectionPlan]:
         """Return the plans for ending and opening the connections that `change` names."""
         return [*map(plan_of, self.begin_step().apply_change(change))]
 
-    def disconnect(self, a: str, b: str) -> list[Plan]:
+    def disconnect(self, a: str, b: str) -> list[ConnectionPlan]:
         """Return the plans in which one connection between two nodes breaks."""
         return [*map(plan_of, self.begin_step().failures(a, b))]
 
-    def crash(self, node: str) -> list[Plan]:
+    def crash(self, node: str) -> list[ConnectionPlan]:
         return [*map(plan_of, self.begin_step().crash(node))]

@@ -1,8 +1,7 @@
-"""Decide which actions of the environment (*moves*) are possible in a simulated or real run.
+"""Decide which moves are possible in a simulated or real run.
 
-The *driver* coordinates the run and plays the moves, such as a crash or a link change. It tracks
-the environment's state, the remaining budgets of moves and faults, and which links each node
-believes to be up. It never sees the nodes' own states.
+The driver tracks the environment's state, the remaining budgets of moves and faults, and which
+links each node believes to be up. It never sees the nodes' own states.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT, Channel, N
 from roamcheck.model.interface import Disabled
 from roamcheck.model.network import Change
 
-from .connections import ConnectionTable, Plan
+from .connections import ConnectionPlan, ConnectionTable
 from .faults import FaultState
 from .moves import RuntimeMove
 
@@ -163,7 +162,7 @@ class TcpEnvironment(Environment):
             for dialler, *_ in change.opens
         )
 
-    def commit(self, plan: Plan) -> None:
+    def commit(self, plan: ConnectionPlan) -> None:
         self.table.commit(plan)
         self.links = {node: self.table.links(node) for node in self.links}
 

@@ -1,15 +1,15 @@
 """Renumber the sequence numbers in a state to small values, so that states are finitely many.
 
 The result is a *normal form*. It keeps the numbers' order, and any distance below `gap`. A larger
-distance is *open*: it only means "at least `gap`". With a gap of 2, the numbers 7, 8 and 15 become
-0, 1 and "3 or more".
+distance is open: it only means "at least `gap`". With a gap of 2, the numbers 7, 8 and 15 become 0,
+1 and "3 or more".
 
 Suppose that a step then adds one to the middle number. Its distance to the largest may now be
 exactly 1, or still at least 2. So the next state has two normal forms. Both are needed, or a stale
 number could never catch up and real bugs would be missed.
 
-In the code, each number is a *point*: (family, level, least possible value). A family holds the
-numbers that may be compared. Each open distance starts a new level.
+In the code, each number is a *point*: (family, tier, least possible value). A family holds the
+numbers that may be compared. Each open distance starts a new tier.
 """
 
 from __future__ import annotations
@@ -37,9 +37,9 @@ def normal_forms(points: Iterable[Point], ledger: Ledger) -> list[dict[Point, Po
 def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]]:
     """Return the normal forms of the sorted points of one family."""
     modulus, floor = ledger.has.modulus, ledger.has.floor
-    family, level, least = below = points[0]
+    family, tier, least = below = points[0]
     if floor is None:
-        if level == 0 and points[-1][1]:  # `counter` was called again, as after a restart
+        if tier == 0 and points[-1][1]:  # `counter` was called again, as after a restart
             ledger.need_floor(0)
         top = family, 1, least % modulus
         placed = {below: top}
@@ -56,8 +56,8 @@ def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]
             distance %= modulus
         longer = []
         for rise, gap in gaps(distance, point[1] != below[1], ledger.has):
-            for form, (_, level, least) in forms:
-                top = family, level + rise, least + gap
+            for form, (_, tier, least) in forms:
+                top = family, tier + rise, least + gap
                 longer.append((form | {point: top}, top))
         forms = longer
         below = point
@@ -67,7 +67,7 @@ def family_forms(points: list[Point], ledger: Ledger) -> list[dict[Point, Point]
 def gaps(least: int, is_open: bool, resolution: Resolution) -> Iterator[tuple[int, int]]:
     """Yield each way to represent the distance between two neighbouring numbers in a normal form.
 
-    Each is (0, exact distance) or (1, least distance), where 1 starts a new level.
+    Each is (0, exact distance) or (1, least distance), where 1 starts a new tier.
     """
     gap, modulus = resolution.gap, resolution.modulus
     if least < gap and not is_open:

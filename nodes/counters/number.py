@@ -1,11 +1,11 @@
 """Define `Number`, the symbolic stand-in for an ever-growing int such as a sequence number.
 
 A Number is a known least value plus an unknown offset, its *slack*. For example, "7 or more" is 7 +
-slack. Numbers on the same *level* share one slack, so their differences are exact. A higher level
-has at least as much slack as a lower one. Level 0 has none; all other Numbers are *open*.
+slack. Numbers on the same *tier* share one slack, so their differences are exact. A higher tier has
+at least as much slack as a lower one. Tier 0 has none; all other Numbers are open.
 
 Operations answer as if every slack were 0. If the real answer could differ, they tell the search's
-`Ledger`. It then requests more precision (a finer *resolution*), or records the use as unsupported.
+`Ledger`. It then requests a finer resolution, or records the use as unsupported.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from roamcheck.nodes.values.identity import encoders
 
 from .texts import is_only_shown
 
-Point: TypeAlias = tuple[str, int, int]  # family, level, least value
+Point: TypeAlias = tuple[str, int, int]  # family, tier, least value
 Test: TypeAlias = Callable[[Any, Any], Any]
 OPEN_HASH = 0x5EC_0DE  # arbitrary; all open Numbers share it, so that a table compares them
 # The checker's modules that put keys into the protocol's own sets and dicts.
@@ -33,7 +33,7 @@ TABLE_BUILDERS = (".thawing", ".rewriting", ".sets", ".set_orders")
 
 
 class Formula(NamedTuple):
-    """The value of a Number: `known + slack[plus] - slack[minus]`, for levels `plus` and `minus`.
+    """The value of a Number: `known + slack[plus] - slack[minus]`, for tiers `plus` and `minus`.
 
     A counter has only `plus`, its negation only `minus`, and the difference of two has both.
 
@@ -214,12 +214,12 @@ def interned(*formula: Any) -> Number:
 
 
 def number_at(point: Point) -> Number:
-    family, level, least = point
-    return interned(family, level, None, least)
+    family, tier, least = point
+    return interned(family, tier, None, least)
 
 
 def point_of(number: Number) -> Point:
-    """Return (family, level, least value) of a stored counter, ignoring a negation."""
+    """Return (family, tier, least value) of a stored counter, ignoring a negation."""
     family, plus, minus, known = number._formula
     if minus is None:
         return family, plus or 0, known
@@ -276,14 +276,14 @@ def computed(operation: Callable[..., Any], what: str, *operands: Any) -> Any:
 def uncancelled(
     added: tuple[int | None, ...], subtracted: tuple[int | None, ...]
 ) -> tuple[list[int], list[int]]:
-    """Return the added and the subtracted levels that remain after equal ones cancel out."""
-    plus = [level for level in added if level is not None]
+    """Return the added and the subtracted tiers that remain after equal ones cancel out."""
+    plus = [tier for tier in added if tier is not None]
     minus = []
-    for level in subtracted:
-        if level in plus:
-            plus.remove(level)
-        elif level is not None:
-            minus.append(level)
+    for tier in subtracted:
+        if tier in plus:
+            plus.remove(tier)
+        elif tier is not None:
+            minus.append(tier)
     return plus, minus
 
 
@@ -328,11 +328,11 @@ def require_decided(test: Test, a: Formula, b: Formula) -> None:
     if (ledger := COUNTING.value) is None:
         return
     plus, minus = uncancelled((a.plus, b.minus), (a.minus, b.plus))
-    # Find out whether `a - b` can grow or shrink without bound. A level's slope is the change in `a
-    # - b` when the slacks of that level and all higher levels grow by 1.
+    # Find out whether `a - b` can grow or shrink without bound. A tier's slope is the change in `a
+    # - b` when the slacks of that tier and all higher tiers grow by 1.
     slopes = [
-        sum(map(level.__le__, plus)) - sum(map(level.__le__, minus))
-        for level in filter(None, plus + minus)
+        sum(map(tier.__le__, plus)) - sum(map(tier.__le__, minus))
+        for tier in filter(None, plus + minus)
     ]
     if not slopes:
         return

@@ -1,8 +1,7 @@
-"""Build the *symbolic model*: a copy in which unbounded counters have finitely many states.
+"""Build the symbolic model: a copy in which unbounded counters have finitely many states.
 
-In the symbolic model, each counter, such as a sequence number, is a symbolic `Number` that is
-renumbered after every step. A `Ledger` says how much detail is kept, and records when the user's
-code needs more.
+Each counter is a `Number` that is renumbered after every step. A `Ledger` says how much detail is
+kept, and records when the user's code needs more.
 
 The exact value of a counter is forgotten. A `Point` stores what is still known, such as a lower
 bound.
@@ -143,14 +142,14 @@ class SymbolicModel(Review):
 def may_equal(point: Point, others: frozenset[Point]) -> bool:
     """Return whether the real value of `point` may equal that of any point in `others`.
 
-    A point is (family, level, lower bound), and only points of one family are compared. The real
-    value is the bound plus an unknown excess. A higher level has at least as much excess, so it may
+    A point is (family, tier, lower bound), and only points of one family are compared. The real
+    value is the bound plus an unknown excess. A higher tier has at least as much excess, so it may
     make up for a smaller bound.
     """
-    family, level, least = point
+    family, tier, least = point
     return any(
-        least == its_least or (level - its_level) * (least - its_least) < 0
-        for its_family, its_level, its_least in others
+        least == its_least or (tier - its_tier) * (least - its_least) < 0
+        for its_family, its_tier, its_least in others
         if its_family == family
     )
 

@@ -26,43 +26,43 @@ class Renaming:
         self.names = names
         self.known: dict[tuple[str, int], Any] = {}
 
-    def __call__(self, value: Any, set_levels: int = 0) -> Any:
+    def __call__(self, value: Any, set_depth: int = 0) -> Any:
         """Return the value with its names replaced.
 
-        `set_levels` is 1 for a sorted set, 2 for a sorted set of sorted sets, and so on.
+        `set_depth` is 1 for a sorted set, 2 for a sorted set of sorted sets, and so on.
         """
         kind: Any = type(value)
         if kind is str:
             return self.names.get(value, value)
         if kind in SCALARS:
             return value
-        key = identity(value), set_levels
+        key = identity(value), set_depth
         renamed = self.known.get(key)
         if renamed is None:
-            renamed = self.known[key] = self.rename_parts(value, set_levels)
+            renamed = self.known[key] = self.rename_parts(value, set_depth)
         return renamed
 
-    def rename_parts(self, value: Any, set_levels: int) -> Any:
+    def rename_parts(self, value: Any, set_depth: int) -> Any:
         kind: Any = type(value)
         if kind is tuple or kind is frozenset:
-            items = [self(item, max(set_levels - 1, 0)) for item in value]
-            return kind(sorted(items) if set_levels else items)
+            items = [self(item, max(set_depth - 1, 0)) for item in value]
+            return kind(sorted(items) if set_depth else items)
         changes = {}
-        for name, levels in field_set_levels(kind).items():
+        for name, depth in field_set_depths(kind).items():
             if (part := getattr(value, name)) != ():
-                changes[name] = self(part, levels)
+                changes[name] = self(part, depth)
         return with_fields(value, changes)
 
 
 @class_cache
-def field_set_levels(kind: type) -> dict[str, int]:
-    return {name: set_levels_of(hint) for name, hint in declarations(kind).items()}
+def field_set_depths(kind: type) -> dict[str, int]:
+    return {name: set_depth_of(hint) for name, hint in declarations(kind).items()}
 
 
-def set_levels_of(hint: Any) -> int:
+def set_depth_of(hint: Any) -> int:
     if use_of(hint) is not Use.SORTED_SET:
         return 0
-    return 1 + set_levels_of(get_args(plain_type(hint))[0])
+    return 1 + set_depth_of(get_args(plain_type(hint))[0])
 
 
 class Orbits:
@@ -111,22 +111,22 @@ class BrokerSymmetry:
         parts: list[tuple[object, Any, int]]
         if kind is tuple:
             parts = [(position, message, 0) for position, message in enumerate(value)]
-        elif levels := field_set_levels(kind):
-            parts = [(name, getattr(value, name), levels[name]) for name in levels]
+        elif depths := field_set_depths(kind):
+            parts = [(name, getattr(value, name), depths[name]) for name in depths]
             parts.append(("", kind.__qualname__, 0))
         else:
             parts = [("", value, 0)]
         keys = 0
-        for place, part, set_levels in parts:
+        for place, part, set_depth in parts:
             known = slot, place, identity(part)
             if known not in self.part_keys:
-                self.part_keys[known] = self.keys_of_part(slot, place, part, set_levels)
+                self.part_keys[known] = self.keys_of_part(slot, place, part, set_depth)
             keys ^= self.part_keys[known]
         return keys.to_bytes(8 * len(self.renamings))
 
-    def keys_of_part(self, slot: Slot, place: object, part: Any, set_levels: int) -> int:
+    def keys_of_part(self, slot: Slot, place: object, part: Any, set_depth: int) -> int:
         texts = (
-            f"{rename(self.slots[slot])} {place} {identity(rename(part, set_levels))}"
+            f"{rename(self.slots[slot])} {place} {identity(rename(part, set_depth))}"
             for rename in self.renamings
         )
         digests = (blake2b(ascii(text).encode(), digest_size=8).digest() for text in texts)

@@ -7,7 +7,7 @@ The search itself runs on plain ints, since no step creates a number inside a ga
 
 The test repeats each handler call with symbolic `Number`s: ints plus an unknown offset. It fails if
 the handler's behaviour depends on an offset. Each sequence number above 1 has its own offset
-(*level*), while the frames of a link share one.
+(its tier), while the frames of a link share one.
 """
 
 from __future__ import annotations

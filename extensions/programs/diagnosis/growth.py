@@ -496,7 +496,7 @@ def totals(program: Any) -> Counter[Place]:
             sums[TASKS] += not value.done()
         elif isinstance(value, Clock):
             # Count the clock only if states include the absolute time.
-            sums[CLOCK] += value.time.now if value.readings.level >= ABSOLUTE else 0
+            sums[CLOCK] += value.time.now if value.readings.detail >= ABSOLUTE else 0
         elif items := items_of(value):
             sums[place] += len(items)
     return sums

@@ -69,7 +69,7 @@ class Detail:
 
     def compared(self) -> tuple[int, ...]:
         """Return `(value,)` if states include the absolute time, and otherwise `()`."""
-        return (self.value,) if self.clock.readings.level >= ABSOLUTE else ()
+        return (self.value,) if self.clock.readings.detail >= ABSOLUTE else ()
 
 
 class Inode:

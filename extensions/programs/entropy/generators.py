@@ -9,10 +9,9 @@ since they would loop for ever on extreme values, miss values, or show indices i
 
 `Draws` gives values in two ways:
 
-* `below(n)`, `fraction()` and `extreme(a, b)` make a *choice*: the step is run once for each
-  option.
-* `fresh_number(n)` gives one *fresh* value, from the node's own repeatable sequence. It is used for
-  identifiers, and if `reason_not_to_choose` rules out a choice. The verdict states the reason.
+* `below(n)`, `fraction()` and `extreme(a, b)` make a choice.
+* `fresh_number(n)` gives one fresh value. It is used for identifiers, and if `reason_not_to_choose`
+  rules out a choice. The verdict states the reason.
 
 If `current_draws` returns None, the caller is not a program, and must get the real method.
 """
@@ -120,7 +119,7 @@ def seed(generator: Any, value: object = None) -> None:
     if draws is not None and value is not None:
         clock = draws.loop.clock
         # The seed may come from the clock, as in `seed(time.time())`, and so vary in real runs.
-        if clock.readings.level >= ABSOLUTE and clock.readings.may_be_read():
+        if clock.readings.detail >= ABSOLUTE and clock.readings.may_be_read():
             draws.assume(ONE_SEED)
     if draws is None:
         NATIVE["seed"](generator, value)

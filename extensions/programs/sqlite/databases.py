@@ -2,8 +2,8 @@
 
 SQLite is written in C, and would open a real file. So each connection works on a private database
 in memory. It reloads that database whenever the simulated file has changed. At a commit, it stores
-the database's bytes (its *image*) in the file. A crash therefore rolls back, and the file can be
-copied or deleted.
+the database's image in the file. A crash therefore rolls back, and the file can be copied or
+deleted.
 
 A connection's `_session` has its file and its lock: UNLOCKED < READING < WRITING < EXCLUSIVE. For
 each statement, `prepare` finds the lock that it needs, and `perform` takes the lock and runs it.
@@ -60,7 +60,7 @@ from .owners import Owner
 from .pragmas import answer_pragma, can_wait
 from .statements import (
     Mirror,
-    Plan,
+    Prepared,
     Progress,
     acquire,
     begin_implicitly,
@@ -183,7 +183,7 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
         elif name == "autocommit" and hasattr(Base, name) and value is self.in_transaction:
             if self._session.lock >= WRITING and self._session.is_commit_blocked():
                 refuse_sql("sets autocommit while a reader blocks the commit", "commit first")
-            perform(self, Plan("COMMIT" if value else "BEGIN"), (), assign)
+            perform(self, Prepared("COMMIT" if value else "BEGIN"), (), assign)
         assign()
 
     @override
@@ -233,7 +233,8 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
     def serialize(self, *, name: str = "main") -> bytes:
         """Return the database's bytes, after loading the latest commits of other connections."""
         require_usable(self)
-        image = perform(self, Plan("SELECT", READING), (), partial(super().serialize, name=name))
+        action = partial(super().serialize, name=name)
+        image = perform(self, Prepared("SELECT", READING), (), action)
         # The header must show the file's journal format, not that of the database in memory.
         return with_header(image, self._session.format()) if name == "main" else bytes(image)
 
@@ -300,23 +301,23 @@ class Cursor(sqlite3.Cursor):
         """Run one statement under the file's locks, after any BEGIN that Python would insert."""
         connection: Any = self.connection
         reset(self)
-        plan = Plan(sql)
-        if plan.word == "PRAGMA":
+        prepared = Prepared(sql)
+        if prepared.word == "PRAGMA":
             # We carry out a pragma about files ourselves, and replace it by a query for its result.
-            sql = answer_pragma(connection, plan.sql)
-        elif plan.word in ("ATTACH", "VACUUM") and re.match(NAMES_ANOTHER_FILE, plan.sql):
-            refuse_sql(f"names another file in {plan.word}", "connect to it, or use backup()")
-        plan = prepare(connection, sql, parameters)
-        begin_implicitly(connection, plan)
+            sql = answer_pragma(connection, prepared.sql)
+        elif prepared.word in ("ATTACH", "VACUUM") and re.match(NAMES_ANOTHER_FILE, prepared.sql):
+            refuse_sql(f"names another file in {prepared.word}", "connect to it, or use backup()")
+        prepared = prepare(connection, sql, parameters)
+        begin_implicitly(connection, prepared)
 
         def start() -> None:
             """Run the statement. If rows are left, register the cursor so that its lock is seen."""
             BaseCursor.execute(self, sql, parameters)
             if has_rows_left(self) and connection._session.is_running():
-                self._progress = Progress(connection, plan, parameters)
+                self._progress = Progress(connection, prepared, parameters)
                 connection._session.cursors.add(self)
 
-        perform(connection, plan, parameters, start)
+        perform(connection, prepared, parameters, start)
         return self
 
     @override
@@ -327,22 +328,22 @@ class Cursor(sqlite3.Cursor):
         """
         connection: Any = self.connection
         reset(self)
-        plan = None
+        prepared = None
         total = 0
         rows = iter(parameters)
         for row in rows:
-            plan = plan or prepare(connection, sql, row)
-            begin_implicitly(connection, plan)
+            prepared = prepared or prepare(connection, sql, row)
+            begin_implicitly(connection, prepared)
             # Once a transaction has the write lock, all remaining rows can go in one call.
             is_locked = connection.in_transaction and connection._session.lock >= WRITING
             taken: list[object] = []  # filled as SQLite reads the rows, for the record
             batch = noting_rows(chain([row], rows if is_locked else ()), taken)
-            perform(connection, plan, taken, partial(super().executemany, sql, batch))
+            perform(connection, prepared, taken, partial(super().executemany, sql, batch))
             total += super().rowcount
-        if plan is None:  # Python still compiles the statement, and begins a transaction
+        if prepared is None:  # Python still compiles the statement, and begins a transaction
             prepare(connection, "", ())
-            begin_implicitly(connection, Plan(sql))
-            perform(connection, Plan(""), (), partial(super().executemany, sql, []))
+            begin_implicitly(connection, Prepared(sql))
+            perform(connection, Prepared(""), (), partial(super().executemany, sql, []))
         self._total = max(total, -1)  # each call counts -1 if the statement has no row count
         return self
 
@@ -515,16 +516,16 @@ def after_statement(connection: Connection) -> None:
 def end_transaction(connection: Connection, sql: str, action: Callable[[], None]) -> None:
     """Run `commit()` or `rollback()`, which do nothing with autocommit=True.
 
-    With autocommit=False, Python begins the next transaction at once. `plan.begins_again` tells
+    With autocommit=False, Python begins the next transaction at once. `prepared.begins_again` tells
     `perform` so. Otherwise it would think that the old transaction is still open, and store
     nothing.
     """
     require_usable(connection)
     autocommit = getattr(connection, "autocommit", None)
     if autocommit is False or (connection.in_transaction and autocommit is not True):
-        plan = Plan(sql)
-        plan.begins_again = autocommit is False
-        perform(connection, plan, (), action)
+        prepared = Prepared(sql)
+        prepared.begins_again = autocommit is False
+        perform(connection, prepared, (), action)
 
 
 def acquire_for_backup(connection: Connection, lock: int) -> None:
@@ -536,7 +537,7 @@ def acquire_for_backup(connection: Connection, lock: int) -> None:
     try:
         if connection._session.lock >= WRITING:
             raise_error("BUSY")
-        acquire(connection, Plan("", lock))  # loads the latest commit, or raises "BUSY"
+        acquire(connection, Prepared("", lock))  # loads the latest commit, or raises "BUSY"
     except sqlite3.OperationalError as error:
         if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or can_wait():
             raise

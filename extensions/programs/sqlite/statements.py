@@ -5,8 +5,7 @@ needs. `perform` takes that lock, runs the statement, and stores what it commits
 statements use `run`. Files and locks change only during a program's step, and not while a property
 is evaluated.
 
-An *image* is the bytes of a database, and a *rival* is another connection to the same file. A
-connection's `session` has:
+A connection's `session` has:
 
 * `lock`, the lock of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. A statement with
   rows left to fetch is *unfinished*, and holds a lock too.
@@ -61,8 +60,8 @@ class Mirror(sqlite3.Connection):
     _session: Session
 
 
-class Plan:
-    """What a statement will do to transactions and locks."""
+class Prepared:
+    """A prepared statement: what it will do to transactions and locks."""
 
     def __init__(self, sql: str, lock: int = UNLOCKED) -> None:
         match: Any = FIRST_WORD.match(sql)
@@ -99,13 +98,13 @@ class Progress:
     data at the time of each fetch.
     """
 
-    def __init__(self, connection: Mirror, plan: Plan, parameters: object) -> None:
-        self.lock = min(plan.lock, READING)  # a write lock belongs to the transaction
-        self.uses_tables = plan.uses_tables
-        self.writes = plan.writes
+    def __init__(self, connection: Mirror, prepared: Prepared, parameters: object) -> None:
+        self.lock = min(prepared.lock, READING)  # a write lock belongs to the transaction
+        self.uses_tables = prepared.uses_tables
+        self.writes = prepared.writes
         self.fetched = 0
         # `history` is read only when states are compared.
-        self.history = [plan.sql, copied(parameters), data_of(connection)]
+        self.history = [prepared.sql, copied(parameters), data_of(connection)]
         self.history += connection._session.results
         self.meanwhile: dict[str, None] = {}  # the connection's statements since the last fetch
 
@@ -118,82 +117,84 @@ class Progress:
             self.meanwhile = {}
 
 
-def prepare(connection: Mirror, sql: str, parameters: object) -> Plan:
-    """Return the `Plan` of a statement, with the lock that its EXPLAIN bytecode takes.
+def prepare(connection: Mirror, sql: str, parameters: object) -> Prepared:
+    """Return a prepared statement, with the lock that its EXPLAIN bytecode takes.
 
     The SQL text would not tell: `CREATE TABLE IF NOT EXISTS` may only read, and an INSERT may go to
     a temporary table.
     """
     session = connection._session
-    plan = Plan(sql)
-    if not plan.word or plan.word == "EXPLAIN":
+    prepared = Prepared(sql)
+    if not prepared.word or prepared.word == "EXPLAIN":
         catch_up(connection)
-        return plan
+        return prepared
     # Outside a transaction, our EXPLAIN resets `defer_foreign_keys`, so restore it below.
-    is_deferring = defers_foreign_keys(connection) and plan.word != "PRAGMA"
-    if plan.word not in WITHOUT_SCHEMA:
+    is_deferring = defers_foreign_keys(connection) and prepared.word != "PRAGMA"
+    if prepared.word not in WITHOUT_SCHEMA:
         catch_up(connection)
     # EXPLAIN needs parameters too. It gets dummies, as the program's adapters must run only once.
     blanks: Any = defaultdict(int)
     if not isinstance(parameters, dict):
         blanks = [None] * len(parameters) if isinstance(parameters, Sized) else ()
     try:
-        bytecode = run(connection, f"EXPLAIN {plan.sql}", blanks)
+        bytecode = run(connection, f"EXPLAIN {prepared.sql}", blanks)
     except sqlite3.Error:  # the statement itself will raise it
-        plan.is_valid = False
-        if plan.word not in WITHOUT_SCHEMA:
+        prepared.is_valid = False
+        if prepared.word not in WITHOUT_SCHEMA:
             session.require_lock(READING)  # a rival may be about to commit the missing table
-        return plan
-    watch_statement(plan.sql, partial(run, connection))
+        return prepared
+    watch_statement(prepared.sql, partial(run, connection))
     for _, opcode, database, level, _, name, *_ in bytecode:
         if opcode == "Transaction":  # its level is 0 to read, 1 to write, and 2 for exclusive
-            plan.uses_tables = True
-            plan.writes |= level > 0
+            prepared.uses_tables = True
+            prepared.writes |= level > 0
             if database == MAIN:
-                plan.lock = max(plan.lock, READING + level)
-            session.has_temporaries |= database == TEMP and level > 0 and plan.word == "CREATE"
+                prepared.lock = max(prepared.lock, READING + level)
+            session.has_temporaries |= database == TEMP and level > 0 and prepared.word == "CREATE"
         elif opcode == "Vacuum" and database == MAIN and not connection.in_transaction:
-            plan.writes = True
+            prepared.writes = True
             # SQLite rejects VACUUM while a statement is unfinished, so it then needs no lock.
-            plan.lock = UNLOCKED if session.unfinished() else EXCLUSIVE
+            prepared.lock = UNLOCKED if session.unfinished() else EXCLUSIVE
         elif opcode == "Savepoint":
-            plan.savepoint = name.lower()
+            prepared.savepoint = name.lower()
     # A read-only connection gets no write lock even from BEGIN IMMEDIATE. And under `query_only`,
     # SQLite rejects a write before it takes any lock.
-    if plan.word == "BEGIN" and session.is_read_only():
-        plan.lock = min(plan.lock, READING)
-    if plan.writes and "query_only" in session.settings and pragma(connection, "query_only"):
-        plan.lock = UNLOCKED
+    if prepared.word == "BEGIN" and session.is_read_only():
+        prepared.lock = min(prepared.lock, READING)
+    if prepared.writes and "query_only" in session.settings and pragma(connection, "query_only"):
+        prepared.lock = UNLOCKED
     if is_deferring and not defers_foreign_keys(connection):
         run(connection, "PRAGMA defer_foreign_keys = ON")
-    return plan
+    return prepared
 
 
-def begin_implicitly(connection: Mirror, plan: Plan) -> None:
+def begin_implicitly(connection: Mirror, prepared: Prepared) -> None:
     """Run the implicit BEGIN that Python puts before an INSERT, UPDATE, DELETE or REPLACE.
 
     The transaction stays open even if that statement then meets a lock.
     """
     level = connection.isolation_level
     is_due = level is not None and is_legacy(connection) and not connection.in_transaction
-    if is_due and plan.is_valid and plan.word in CHANGING:
+    if is_due and prepared.is_valid and prepared.word in CHANGING:
         sql = f"BEGIN {level}".strip()
         # IMMEDIATE and EXCLUSIVE take a lock, which the bytecode shows. A plain BEGIN takes none.
-        begin = prepare(connection, sql, ()) if level else Plan(sql)
+        begin = prepare(connection, sql, ()) if level else Prepared(sql)
         perform(connection, begin, (), partial(sqlite3.Cursor(connection).execute, sql))
 
 
-def perform(connection: Mirror, plan: Plan, parameters: object, action: Callable[[], Any]) -> Any:
-    """Take the plan's lock, call `action` to run the statement, and return its result.
+def perform(
+    connection: Mirror, prepared: Prepared, parameters: object, action: Callable[[], Any]
+) -> Any:
+    """Take the statement's lock, call `action` to run the statement, and return its result.
 
     The lock and the statement are recorded even if it fails. If no transaction is open afterwards,
     the data is stored and the lock released. A write with RETURNING postpones that until its last
     row.
     """
     session = connection._session
-    if plan.writes and RUNNING.effects is None:  # no step is running
+    if prepared.writes and RUNNING.effects is None:  # no step is running
         raise ModelError("a property cannot change the database of a program")
-    lock = acquire(connection, plan)
+    lock = acquire(connection, prepared)
     was_in_transaction = connection.in_transaction
     # Mark the statement as allowed. The connection refuses unmarked statements, which would bypass
     # the simulated file.
@@ -211,35 +212,36 @@ def perform(connection: Mirror, plan: Plan, parameters: object, action: Callable
         session.is_performing = was_performing
         if session.is_running():
             set_lock(connection, lock)
-            record(connection, plan, parameters, is_done)
-            is_open = connection.in_transaction and not (is_done and plan.begins_again)
+            record(connection, prepared, parameters, is_done)
+            is_open = connection.in_transaction and not (is_done and prepared.begins_again)
             if not is_open and (was_in_transaction or not is_writing(session)):
                 release(connection, must_commit=is_done and not was_in_transaction)
 
 
-def acquire(connection: Mirror, plan: Plan) -> int:
+def acquire(connection: Mirror, prepared: Prepared) -> int:
     """Return the lock that the connection has during a statement, or raise SQLite's error."""
     session = connection._session
-    if plan.lock:
+    if prepared.lock:
         catch_up(connection)
-        session.require_lock(plan.lock)
-    if session.lock >= WRITING and plan.commits(session.savepoints) and not is_writing(session):
+        session.require_lock(prepared.lock)
+    if session.lock >= WRITING and prepared.commits(session.savepoints) and not is_writing(session):
         session.require_intact()
         if session.is_commit_blocked():
             session.lock = EXCLUSIVE  # a commit that waits for the readers lets no new one in
             raise_error("BUSY")
     commits_at_once = (
-        plan.lock >= WRITING and plan.word != "BEGIN" and not connection.in_transaction
+        prepared.lock >= WRITING and prepared.word != "BEGIN" and not connection.in_transaction
     )
     if commits_at_once and session.held_lock() == READING and session.is_commit_blocked():
         raise_error("BUSY")  # `release` could not undo the write under an unfinished query
     if session.lock >= WRITING:
         return session.lock
     # With a write-ahead log, even an exclusive transaction lets readers in.
-    return max(session.held_lock(), plan.lock if session.log is None else min(plan.lock, WRITING))
+    lock = prepared.lock if session.log is None else min(prepared.lock, WRITING)
+    return max(session.held_lock(), lock)
 
 
-def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) -> None:
+def record(connection: Mirror, prepared: Prepared, parameters: object, is_done: bool) -> None:
     """Add a statement that has run to the connection's history.
 
     The checker compares states by this history, since SQLite hides uncommitted data.
@@ -248,31 +250,31 @@ def record(connection: Mirror, plan: Plan, parameters: object, is_done: bool) ->
     for progress in session.unfinished():
         if session.lock and progress.uses_tables:  # SQLite unlocks only after the last statement
             progress.lock = READING
-        if not plan.is_query():
-            progress.meanwhile[plan.sql] = None
+        if not prepared.is_query():
+            progress.meanwhile[prepared.sql] = None
     # Do not record queries: they change nothing, and a loop may repeat them forever.
-    if plan.writes or (is_done and not plan.is_query() and plan.word != "PRAGMA"):
-        session.transaction.append((plan.sql, copied(parameters), *session.results))
+    if prepared.writes or (is_done and not prepared.is_query() and prepared.word != "PRAGMA"):
+        session.transaction.append((prepared.sql, copied(parameters), *session.results))
     # Without a journal, the real outcome of undoing part of a transaction is undefined.
-    undoes = plan.word == "ROLLBACK" or (plan.writes and not is_done)
-    is_midway = connection.in_transaction and session.lock >= WRITING and not plan.begins_again
+    undoes = prepared.word == "ROLLBACK" or (prepared.writes and not is_done)
+    is_midway = connection.in_transaction and session.lock >= WRITING and not prepared.begins_again
     if undoes and is_midway and session.settings.get("journal_mode") == "off":
         refuse_sql("undoes a statement without a journal", "use another journal_mode")
     # `has_rewritten` makes a commit count even if the image is the same. A rollback clears it.
-    if plan.word == "ROLLBACK" or not (is_done or connection.in_transaction):
+    if prepared.word == "ROLLBACK" or not (is_done or connection.in_transaction):
         session.has_rewritten = False
     if not is_done:
         return
-    if plan.lock >= WRITING and session.log is not None:  # this makes readers outdated
-        has_deleted = plan.word == "DELETE" and run(connection, "SELECT changes()") != [(0,)]
-        session.has_rewritten |= has_deleted or plan.word in ("VACUUM", "PRAGMA", "DROP")
-    session.is_unreadable |= plan.word == "ATTACH"  # states cannot compare an attached database
-    if plan.word in ("BEGIN", "SAVEPOINT"):
-        session.savepoints.append(plan.savepoint)
-    elif plan.word == "RELEASE":
-        del session.savepoints[plan.depth(session.savepoints) :]
-    elif plan.savepoint is not None:  # ROLLBACK TO keeps the named savepoint
-        del session.savepoints[plan.depth(session.savepoints) + 1 :]
+    if prepared.lock >= WRITING and session.log is not None:  # this makes readers outdated
+        has_deleted = prepared.word == "DELETE" and run(connection, "SELECT changes()") != [(0,)]
+        session.has_rewritten |= has_deleted or prepared.word in ("VACUUM", "PRAGMA", "DROP")
+    session.is_unreadable |= prepared.word == "ATTACH"  # states cannot compare an attached database
+    if prepared.word in ("BEGIN", "SAVEPOINT"):
+        session.savepoints.append(prepared.savepoint)
+    elif prepared.word == "RELEASE":
+        del session.savepoints[prepared.depth(session.savepoints) :]
+    elif prepared.savepoint is not None:  # ROLLBACK TO keeps the named savepoint
+        del session.savepoints[prepared.depth(session.savepoints) + 1 :]
 
 
 def release(connection: Mirror, must_commit: bool) -> None:

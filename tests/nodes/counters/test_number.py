@@ -72,7 +72,7 @@ def test_the_forms_of_a_successor_include_the_real_one():
     for _ in range(3000):
         ledger, ints, points = drawn(rng)
         steps = [rng.randint(-2, 2) for _ in ints]
-        moved = [("", level, n + step) for (_, level, n), step in zip(points, steps, strict=True)]
+        moved = [("", tier, n + step) for (_, tier, n), step in zip(points, steps, strict=True)]
         ints = [*map(operator.add, ints, steps)]
         if rng.random() < 0.2:  # as after a restart
             moved[0], ints[0] = ("", 0, 1), 1

@@ -7,12 +7,12 @@ Time never passes while the program's code runs. Otherwise, it moves in one of t
 
 * By default, each program moves its own clock, to its next deadline or by its setting `tick`.
 * If the network has a `latency`, the model is *timed*: all clocks tick together.
-* Searches that make one execution at a time use a *common clock*. All clocks jump to the earliest
+* Searches that make one execution at a time use a common clock. All clocks jump to the earliest
   `next_stop`. Without `latency`, they may also pass the deadlines of a delayed node.
 
-A *reading* is a result of `time.time()` or the like. So that states can repeat, they normally hold
-only the ages of recent readings. They hold the time itself only if `readings.level` is at least
-ABSOLUTE. Each reading then makes later readings a microsecond higher (`drift`).
+So that states can repeat, a state normally holds only the ages of recent readings. It holds the
+time itself only if `readings.detail` is at least ABSOLUTE. Each reading then makes later readings a
+microsecond higher (`drift`).
 
 A timer is `pending` until its deadline, and then `due`. The settings `horizon`, `clock_limit` and
 `dormant_timers` can keep a timer from ever firing.
@@ -100,9 +100,9 @@ class Clock:
         Relative deadlines put a heartbeat in the same state after each beat. The time since the
         loop last ran is included only if it decides when the ticks end.
         """
-        time = self.time.now if self.readings.level >= ABSOLUTE else self.readings.phase()
+        time = self.time.now if self.readings.detail >= ABSOLUTE else self.readings.phase()
         idle = self.time.now - self.last_run if self.may_stop or self.is_common else None
-        if self.tick is not None and not self.is_timed and self.readings.level < ABSOLUTE:
+        if self.tick is not None and not self.is_timed and self.readings.detail < ABSOLUTE:
             idle = self.idle_time_left()
         parts = time, idle, *self.compared_timers()
         if self.readings.drift:
@@ -194,7 +194,7 @@ class Clock:
         tick = (self.precision.tick or 0) * MICROSECOND or self.tick
         if tick is None or self.timers.pending or self.time.now + tick <= self.bounds.end:
             return False
-        return bool(self.bounds.late or self.readings.level >= ABSOLUTE or self.idle_time_left())
+        return bool(self.bounds.late or self.readings.detail >= ABSOLUTE or self.idle_time_left())
 
     @property
     def may_stop(self) -> bool:
@@ -204,12 +204,12 @@ class Clock:
         state for ever.
         """
         is_running = self.is_timed or self.tick is not None
-        return is_running and self.readings.level >= ABSOLUTE and self.time.horizon < math.inf
+        return is_running and self.readings.detail >= ABSOLUTE and self.time.horizon < math.inf
 
     def idle_time_left(self) -> int:
         """Return the time until ticks stop changing a state that omits the absolute time."""
         end = self.readings.latest + self.readings.memory + 1  # then every reading is forgotten
-        if self.readings.level == PHASE:  # go on until the fractions of a second repeat
+        if self.readings.detail == PHASE:  # go on until the fractions of a second repeat
             end = max(end, self.last_run + math.lcm(self.tick or SECOND, SECOND))
         return max(0, end - self.time.now)
 
@@ -237,7 +237,7 @@ class Clock:
         if self.timers.pending or self.bounds.late:
             return True
         return (
-            self.idle_time_left() > 0 if self.readings.level < ABSOLUTE else not self.has_stopped()
+            self.idle_time_left() > 0 if self.readings.detail < ABSOLUTE else not self.has_stopped()
         )
 
     def is_read(self) -> bool:
@@ -273,11 +273,11 @@ class Clock:
         """Return whether the next tick of a timed model would leave the state as it is."""
         if self.time.now + (self.precision.tick or 0) * MICROSECOND > self.bounds.end:
             return True
-        if self.readings.level >= ABSOLUTE:
+        if self.readings.detail >= ABSOLUTE:
             return self.has_stopped()
         # States hold the distance to each timer and to the limit, and the ages of recent readings.
         is_waiting = self.timers.pending or self.bounds.end < math.inf or self.idle_time_left()
-        return self.readings.level == RELATIVE and not is_waiting
+        return self.readings.detail == RELATIVE and not is_waiting
 
     def has_stopped(self) -> bool:
         """Return whether the node has been idle beyond its horizon, and warn if so.
@@ -302,7 +302,7 @@ class Clock:
         If states hold a time that seems to grow without limit, add the node to `precision.endless`.
         """
         is_forgotten = self.time.now > self.readings.latest + self.readings.memory
-        is_absolute = self.readings.level >= ABSOLUTE
+        is_absolute = self.readings.detail >= ABSOLUTE
         self.is_still = not self.timers.pending and (is_forgotten or is_absolute)
         if self.is_common:
             duration = int(min(duration, self.bounds.end - self.time.now))

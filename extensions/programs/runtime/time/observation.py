@@ -5,8 +5,8 @@ it calls `time.time()`, the call stack must show whose clock is meant. In `a.lea
 `self` belongs to the program `a`, its *owner*, so `a`'s clock is read. A function such as
 `one_leader(a, b)` has no single owner. It can read the time only if all clocks move together.
 
-The time returned, a *reading*, is usually an object that poses as a number and reports its uses.
-The search then keeps apart any two states that the property could tell apart.
+The reading is usually a stand-in, which reports its uses. The search then keeps apart any two
+states that the property could tell apart.
 
 `unit` is always a reading's unit in nanoseconds. `is_wall` selects the wall clock rather than the
 monotonic clock.
@@ -175,7 +175,7 @@ class ClockObservation:
             self.refuse(NO_PROGRAM)
         if not self.clocks[0].precision.moves_clocks:
             self.refuse(NO_COMMON_CLOCK)
-        if absolute := [clock for clock in self.clocks if clock.level >= ABSOLUTE]:
+        if absolute := [clock for clock in self.clocks if clock.detail >= ABSOLUTE]:
             # A setting such as `clock_limit` may have stopped some clocks, so take the latest.
             latest = max(absolute, key=lambda clock: clock.time.now + clock.drift)
             return self.read(latest, unit, is_wall)

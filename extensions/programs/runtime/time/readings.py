@@ -1,21 +1,19 @@
-"""Produce the values that a program gets from `time.time()`, called *readings*.
+"""Produce the readings that a program gets from `time.time()` and the like.
 
 The search merges equal states, so a state should record as little about time as possible. But it
-must record all that the program can notice. A node's *level* says how much that is:
+must record all that the program can notice. A node's *detail* says how much that is:
 
 * RELATIVE: the age of each reading. All readings older than `memory` count as equal.
 * PHASE: also the fraction of the current second, for code that rounds up to whole seconds.
 * ABSOLUTE: the time itself. Readings are subclasses of `float` and `int`.
 * PLAIN: the time itself. Readings are real numbers, whose uses cannot be seen.
 
-Below PLAIN, a reading is a *stand-in*: an object that poses as a number. If the program's use of it
-needs more detail, it calls a `need_` method here. The search then restarts with that detail.
+Below PLAIN, a reading is a stand-in. If the program's use of it needs more detail, it calls a
+`need_` method here. The search then restarts with that detail.
 
 From ABSOLUTE on, each reading advances the clock by a microsecond, called *drift*.
 
-A real message can arrive at any time. So a reading is *exact* only if nothing but the program's
-start and timers led to it. Searches that run one execution at a time give all programs a *common
-clock*.
+A reading is exact only if nothing but the program's start and timers led to it.
 
 Times are in nanoseconds. The wall clock starts at `EPOCH`, and the monotonic clock at `UPTIME`.
 """
@@ -99,14 +97,14 @@ class Readings:
         self.uses = Uses(name, precision)  # warns of code that relies on an inexact reading
         # How much of the time states hold. If `limits` is None, the search cannot restart, so they
         # hold the absolute time from the beginning.
-        self.level = ABSOLUTE if precision.limits is None else self.limit("level")
+        self.detail = ABSOLUTE if precision.limits is None else self.limit("level")
         if precision.has_common_clock:  # a single execution gains nothing from merging states
-            self.level = PLAIN
+            self.detail = PLAIN
         self.memory = self.limit("memory")
         self.reach: float = YEAR  # readings that lie further ahead all count as equal
         self.tells_kinds = bool(self.limit("kinds"))  # whether states say which clock was read
         # Whether states hold the order in which readings were made.
-        self.tells_order = bool(self.limit("order")) and self.level < ABSOLUTE
+        self.tells_order = bool(self.limit("order")) and self.detail < ABSOLUTE
         # These fields record the readings made so far.
         self.calls = 0  # numbers the readings, which breaks ties between equal times
         self.waiting_calls = 0  # how many readings have only turned a delay into a deadline
@@ -124,8 +122,8 @@ class Readings:
     def may_be_read(self) -> bool:
         """Return whether the program may hold a reading of this clock.
 
-        A common clock has been read if it has drifted. Any other clock at the level PLAIN is
-        assumed to have been read, since only a reading leads to that level.
+        A common clock has been read if it has drifted. Any other clock at the detail PLAIN is
+        assumed to have been read, since only a reading leads to that detail.
         """
         if self.precision.has_common_clock:
             return self.drift > 0
@@ -136,18 +134,18 @@ class Readings:
         return self.drift, self.calls - self.waiting_calls, self.absolute_uses
 
     def phase(self) -> int | None:
-        """Return the fraction of the current second at the level PHASE, and otherwise None."""
-        return self.time.now % SECOND if self.level == PHASE else None
+        """Return the fraction of the current second at the detail PHASE, and otherwise None."""
+        return self.time.now % SECOND if self.detail == PHASE else None
 
     def read(self, unit: int = SECOND, is_wall: bool = False, is_exact: bool = False) -> Any:
         """Return the time in seconds, or in nanoseconds if `unit` is 1.
 
-        The level decides whether the result is a stand-in or a real number. If `precision.number`
+        The detail decides whether the result is a stand-in or a real number. If `precision.number`
         is set, that function decides instead. An audit uses it to test that the program treats both
         alike.
         """
         moment = self.new_moment(is_wall, is_exact)
-        if self.level < ABSOLUTE and self.precision.number is None:
+        if self.detail < ABSOLUTE and self.precision.number is None:
             return Instant(self, moment, self.time.now, unit)
         # `origin` is what this kind of clock shows at the start.
         number = in_unit(self.time.now + self.drift - EPOCH + moment.origin, unit)
@@ -189,7 +187,7 @@ class Readings:
         is_exact = self.time.is_on_time or self.is_dormant(frame)
         reading = self.read(unit, is_wall, is_exact)
         self.hand_out(is_wall)
-        if self.level >= ABSOLUTE and may_fill_shared_cache(frame):  # lower levels have no drift
+        if self.detail >= ABSOLUTE and may_fill_shared_cache(frame):  # less detail has no drift
             self.precision.sealed_readings += 1
         if self.precision.has_common_clock and not self.is_patient and not is_harmless(frame):
             self.precision.reading_count += 1
@@ -200,7 +198,7 @@ class Readings:
             if not is_exact:
                 self.uses.converted(frame, self.time.now if is_wall else None)
             return bare(revealed(reading))
-        if self.level >= ABSOLUTE and not is_exact:
+        if self.detail >= ABSOLUTE and not is_exact:
             # C code can serialize this number unnoticed, so look for it in the data sent.
             self.uses.look_for_stamp(bare(reading) * unit / SECOND, frame)
         return reading
@@ -214,7 +212,7 @@ class Readings:
         """
         self.expose()
         self.precision.clock_readers.add(self.name)
-        if self.level < ABSOLUTE:
+        if self.detail < ABSOLUTE:
             kinds = self.precision.kinds_read.setdefault(self.name, set())
             kinds.add(is_wall)
             # A variable may now hold a wall-clock or a monotonic time, so states must say which.
@@ -236,7 +234,7 @@ class Readings:
         the absolute time, or in an audit.
         """
         is_ordinary = type(delay) in (int, float) and 0.001 <= delay < YEAR / SECOND
-        if not is_ordinary or self.level >= ABSOLUTE or self.precision.number is not None:
+        if not is_ordinary or self.detail >= ABSOLUTE or self.precision.number is not None:
             return None
         deadline = self.time.now + nanoseconds(delay)
         self.latest = max(self.latest, self.time.now)
@@ -294,7 +292,7 @@ class Readings:
 
     @property
     def has_stand_ins(self) -> bool:
-        return self.level < PLAIN
+        return self.detail < PLAIN
 
     def expose(self) -> None:
         """Until the step ends, watch for code that recognizes a stand-in, as by `type(t)`."""
@@ -342,8 +340,8 @@ class Readings:
             self.precision.reasons[self.name] = place_of(sys._getframe(1))
 
     def need_plainer(self) -> None:
-        """Raise the level, since code may have told a stand-in from a real number."""
-        if self.level < ABSOLUTE:
+        """Raise the detail, since code may have told a stand-in from a real number."""
+        if self.detail < ABSOLUTE:
             self.need_absolute()
         else:
             self.need("level", PLAIN)
@@ -367,6 +365,6 @@ class Readings:
             self.precision.need_tick_dividing(microseconds)
 
     def inspect(self, errors: Iterable[BaseException | None]) -> None:
-        """Raise the level if one of the `errors` says that C code has rejected a stand-in."""
+        """Raise the detail if one of the `errors` says that C code has rejected a stand-in."""
         if any(error is not None and names_stand_in(error) for error in errors):
             self.need_plainer()

@@ -1,6 +1,6 @@
-"""Print the results of a hunt (many runs on random networks) for the `sweep` command.
+"""Print the results of a hunt for the `sweep` command.
 
-Each seed determines one run. A finding is a failing run that was shrunk to a small example.
+A finding is a failing run that was shrunk to a small example.
 """
 
 from __future__ import annotations

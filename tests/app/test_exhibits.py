@@ -12,7 +12,7 @@ from roamcheck.app.pages.figures import costs_exhibit
 from roamcheck.app.pages.sweeps.comparison import MAX_DRAWN, changes
 from roamcheck.app.pages.sweeps.comparison_files import plot_measures, write_files
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison, Measure
-from roamcheck.checker.sweeps.report.summaries.matrix import CostPlot
+from roamcheck.checker.sweeps.report.wording.matrix import CostPlot
 from support.commands import roamcheck
 
 pytest.importorskip("matplotlib")

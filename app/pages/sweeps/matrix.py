@@ -9,9 +9,8 @@ from roamcheck.app.pages.probability_plot import coordinates
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
-from roamcheck.checker.sweeps.report.summaries import matrix
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary, MatrixSummary
-from roamcheck.checker.sweeps.report.wording import hunt_overview
+from roamcheck.checker.sweeps.report.wording import hunt_overview, matrix
 from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.checker.sweeps.schema import shown_warnings
 

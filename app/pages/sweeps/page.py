@@ -1,4 +1,4 @@
-"""Render the report of a sweep (a batch of many checks) as one HTML page without scripts.
+"""Render the report of a sweep as one HTML page without scripts.
 
 Other reports reuse its layout and tables.
 """
@@ -18,6 +18,7 @@ from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.report.engines.tables import MAX_ERRORS
+from roamcheck.checker.sweeps.report.summaries.comparison import is_required
 from roamcheck.checker.sweeps.report.summaries.kinds import (
     CheckSummary,
     ParameterSummary,
@@ -184,16 +185,16 @@ def heat_map(summary: CheckSummary) -> str:
         settings = ("<br>".join(map(escape, column[1:])) for column in columns)
         rows.append(f"<tr><td></td>{''.join(f'<th>{text}</th>' for text in settings)}</tr>")
 
-    def is_required(name: str) -> bool:
-        return is_network or overview.is_required(summary.asked, name)
+    def can_fail_sweep(name: str) -> bool:
+        return is_network or is_required(summary.asked, name)
 
     def urgency(name: str) -> tuple[bool, bool]:
         is_violated = any(cells[name].violated for cells in groups.values())
-        return not is_violated, not is_required(name)
+        return not is_violated, not can_fail_sweep(name)
 
     for name in sorted(groups[columns[0]], key=urgency):
         meaning = "" if is_network or name not in PROPERTIES else PROPERTIES[name].description
-        remark = "" if is_required(name) else "<small>not required by default</small>"
+        remark = "" if can_fail_sweep(name) else "<small>not required by default</small>"
         cells = "".join(heat_cell(groups[column][name]) for column in columns)
         rows.append(
             f'<tr><th scope="row" title="{escape(meaning)}">{escape(name)}{remark}</th>{cells}</tr>'
@@ -230,7 +231,7 @@ def comparison(summary: CheckSummary, traces: Traces) -> str:
         )
     ]
     rows = ChangeRows(summary.changes, traces)
-    for change, is_required, title, entries in changes.change_lists(summary):
+    for change, are_required, title, entries in changes.change_lists(summary):
         count = plural(len(entries), "configuration") if entries else "nothing"
         heading = escape(f"{title[0].upper()}{title[1:]}: {count}")
         if change in changes.VIOLATORS:
@@ -240,9 +241,9 @@ def comparison(summary: CheckSummary, traces: Traces) -> str:
         else:
             cells = ((entry.name, entry.properties) for entry in entries)
             listing = text_table(["configuration", "properties"], cells)
-        if is_required and change == "both_violate":
+        if are_required and change == "both_violate":
             heading += f". {changes.overlap_sentence(summary.comparison)}".removesuffix(". ")
-        if is_required and change in changes.VIOLATORS:
+        if are_required and change in changes.VIOLATORS:
             parts.append(f'<h3 class="{change if entries else ""}">{heading}</h3>{listing}')
         elif entries:
             parts.append(f'<details class="other"><summary>{heading}</summary>{listing}</details>')

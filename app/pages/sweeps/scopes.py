@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.report.summaries import scopes
 from roamcheck.checker.sweeps.report.summaries.kinds import ScopeSummary
+from roamcheck.checker.sweeps.report.wording import scopes
 from roamcheck.checker.sweeps.report.wording.overview import Row
 
 from .causes import Traces

@@ -28,6 +28,7 @@ from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.sweep import HUNT, NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.schema import (
     JOBS,
+    SETTINGS,
     VIOLATIONS,
     JobRow,
     Row,
@@ -48,8 +49,6 @@ from roamcheck.checker.sweeps.stores.store import (
 from roamcheck.model.papers.scenario import WORLDS, Assumptions
 from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.model.support import formats
-
-from .wording.overview import SETTINGS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -1,4 +1,4 @@
-"""Print the results of a sweep (a batch of checks) over a model's parameters or loss rates."""
+"""Print the results of a sweep over a model's parameters or loss rates."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from roamcheck.checker.sweeps.plans.results import json_results
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.summaries import matrix
+from roamcheck.checker.sweeps.report.summaries.probabilities import configurations
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.report.wording import probabilities
 from roamcheck.checker.sweeps.stores.store import Store
@@ -87,7 +88,7 @@ def print_losses(
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
     lines.close()
-    rows = probabilities.configurations(store, {job.key for job in plan.jobs}, verdict.passing)
+    rows = configurations(store, {job.key for job in plan.jobs}, verdict.passing)
     if not lines.quiet:
         print_text(probabilities.result_sentence(rows))
         print_probabilities(rows)

@@ -1,4 +1,4 @@
-"""The `report` command, which summarizes the stored results of a sweep (a batch of checks)."""
+"""The `report` command, which summarizes the stored results of a sweep."""
 
 from __future__ import annotations
 
@@ -227,9 +227,9 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
 
 def worst_example(summary: Summary) -> Row | None:
     """Return the violation to show first. Those caused by the user's changes are preferred."""
+    from roamcheck.checker.sweeps.report.summaries.comparison import is_required
     from roamcheck.checker.sweeps.report.summaries.hunt_grid import pooled
     from roamcheck.checker.sweeps.report.wording.hunt_overview import is_added, worst_causes
-    from roamcheck.checker.sweeps.report.wording.overview import is_required
 
     rows: Sequence[Row]
     match summary:
@@ -310,7 +310,11 @@ def run_queries(
         sweep_manifest,
     )
     from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict, judge_sweep
-    from roamcheck.checker.sweeps.report.summary import expect_hunt_summary, summarize
+    from roamcheck.checker.sweeps.report.summary import (
+        delivery_summary,
+        expect_hunt_summary,
+        summarize,
+    )
     from roamcheck.checker.sweeps.report.wording.hunt_overview import WarningOutcome
     from roamcheck.checker.sweeps.stores.local_store import LocalStore
     from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
@@ -340,11 +344,7 @@ def run_queries(
             with reporting_damage(store.location):
                 require_own_rows(store, manifest)
                 if manifest["kind"] == DELIVERY:
-                    from roamcheck.checker.sweeps.report.summaries.delivery import (
-                        summarize_delivery,
-                    )
-
-                    return summarize_delivery(store, manifest["asked"]), None
+                    return delivery_summary(store, manifest["asked"]), None
             if manifest["kind"] == DEVIATIONS:
                 from .deviations import summarize_deviations
 

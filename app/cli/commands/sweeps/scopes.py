@@ -1,4 +1,4 @@
-"""Print the results of the `sweep` command for scopes. A scope is all networks of one size."""
+"""Print the results of the `sweep` command for scopes."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from typing import Any
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
-from roamcheck.checker.sweeps.report.summaries import scopes
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
+from roamcheck.checker.sweeps.report.summary import scope_summary
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.store import Store
 
@@ -25,7 +25,7 @@ def print_scopes(
     lines: report.JsonLines,
 ) -> None:
     """Print all stored results. `total` has the JSON keys "out", "questions" and "complete"."""
-    summary = scopes.summarize_scopes(store, dict(plan.asked), verdict.passing)
+    summary = scope_summary(store, dict(plan.asked), verdict.passing)
     out = total["out"]
     has_files = isinstance(store, LocalStore)
     folder = store.location if out.startswith("file:") else out

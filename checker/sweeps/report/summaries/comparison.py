@@ -5,13 +5,15 @@ A *pair* is two configurations that differ only in the protocol.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from sqlite3 import Connection
+from typing import Any
 
 from roamcheck.checker.sweeps.report.engines.sql import select
 from roamcheck.checker.sweeps.report.engines.tables import TraceKey
-from roamcheck.checker.sweeps.report.wording.overview import configuration_key, is_required
-from roamcheck.checker.sweeps.schema import Row
+from roamcheck.checker.sweeps.schema import SETTINGS, Row
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.spec.properties import PROPERTIES
 
 from . import queries
 
@@ -77,3 +79,13 @@ def status(row: Row, side: str, exception: Row | None) -> str:
     if row["property"] == NO_EXCEPTION and ending != "not-applicable":
         return "holds" if ending == "complete" else "undecided"
     return "not-applicable"
+
+
+def configuration_key(row: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(row[name] for name in ("scenario", "place", *SETTINGS))
+
+
+def is_required(asked: Mapping[str, Any], name: str) -> bool:
+    """Return whether a property affects a scenario's outcome. An explicitly selected one does."""
+    is_selected = name in (asked.get("properties") or ())
+    return is_selected or name not in PROPERTIES or PROPERTIES[name].required

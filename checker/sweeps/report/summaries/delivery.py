@@ -29,12 +29,6 @@ from roamcheck.checker.sweeps.plans.hunts.bases import original_number
 from roamcheck.checker.sweeps.plans.hunts.results import SeedError, Tally, tally
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
 from roamcheck.checker.sweeps.report.engines.tables import MAX_ERRORS
-from roamcheck.checker.sweeps.report.wording.delivery import (
-    RELIABLE_PUBLISHER,
-    has_former_rules,
-    kinds_made,
-    sizes_made,
-)
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds, stopped_note
 from roamcheck.checker.sweeps.stores.store import DELIVERY, Store
@@ -126,7 +120,7 @@ def tally_cells(tables: Iterable[pa.Table]) -> dict[int, CellTally]:
 
 
 def summarize_delivery(store: Store, asked: Mapping[str, Any]) -> DeliverySummary:
-    """Return the record of `--json`. Raises FileError and SparkJobError."""
+    """Return the figures of each cell. Raises FileError and SparkJobError."""
     entries = asked["configurations"]
     names = [
         {key: entry.get(key) for key in ("label", "protocol", "radio", "workload")} | {"loss": rate}
@@ -186,14 +180,9 @@ def summarize_delivery(store: Store, asked: Mapping[str, Any]) -> DeliverySummar
         for each in (distinct(found) if model else found)
     )
     coded = [*untested, *(each for each in of_cells if each.code is not Code.UNUSED_FUNCTION)]
-    kinds = ", ".join(kinds_made(asked, cells)) or "none"
-    workload = f"{', '.join(sizes_made(asked, cells))}; moves: {kinds}"
-    if not has_former_rules(asked):
-        workload += f"; {RELIABLE_PUBLISHER}"
     return DeliverySummary(
         kind=DELIVERY,
         asked=asked,
-        workload=workload,
         cells=cells,
         errors=errors,
         failed_runs=failed_runs,

@@ -25,12 +25,10 @@ from roamcheck.checker.papers.hunts.confirmation import BaseOutcome, base_outcom
 from roamcheck.checker.papers.hunts.costs import summarize_costs
 from roamcheck.checker.papers.hunts.pairs import Pair
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
-from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.hunts.bases import base_number
 from roamcheck.checker.sweeps.plans.hunts.results import stored_threshold, tally
 from roamcheck.checker.sweeps.report.engines.sql import load, select, temporary_database
 from roamcheck.checker.sweeps.report.engines.tables import MADE
-from roamcheck.checker.sweeps.report.wording.hunt_overview import result_sentences, size_column
 from roamcheck.checker.sweeps.schema import JobRow, Row, choice_field
 from roamcheck.checker.sweeps.stores.store import HUNT, Store
 from roamcheck.checker.verdicts.gate import warnings_json
@@ -38,7 +36,7 @@ from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
 
 from . import queries
-from .hunt_grid import cause_order, pooled
+from .hunt_grid import cause_order
 from .kinds import HuntSummary
 from .rates import compare_failures, failure_rates
 
@@ -122,8 +120,11 @@ def summarize_hunt(
         base = None if "network" in hunt else base_number(asked["configurations"], hunt["number"])
         hunt["base_label"] = hunt["base"] if base is None else hunts[base]["label"]
         hunt["comparison"] = None if base is None else compare_failures(hunt, hunts[base])
-    summary = HuntSummary(kind=HUNT, asked=asked, hunts=hunts, causes=causes, errors=errors)
-    return HuntSummary(summary, result=result_sentences(pooled(with_shown_names(summary, asked))))
+    return HuntSummary(kind=HUNT, asked=asked, hunts=hunts, causes=causes, errors=errors)
+
+
+def size_column(asked: Row) -> str:
+    return "nodes" if "nodes" in asked else "brokers"
 
 
 def runs_with_move(groups: Sequence[Row]) -> dict[str, int]:

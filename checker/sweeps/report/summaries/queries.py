@@ -6,11 +6,9 @@
 Each query has a total order and sums only integers, so Spark and Arrow lead to the same result.
 """
 
-from roamcheck.checker.sweeps.report.engines.tables import (
-    CONFIGURATION,
-    MAX_ERRORS,
-    MAX_SLOWEST_JOBS,
-)
+from roamcheck.checker.sweeps.report.engines.tables import MAX_ERRORS, MAX_SLOWEST_JOBS
+
+from .layouts import CONFIGURATION
 
 # The columns by which verdicts are grouped, and those that name a job, for each kind of sweep.
 SCENARIO_GROUPS = "protocol, readings, radio, world, in_flight, bounce, client_links"

@@ -9,12 +9,24 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from math import hypot
+from math import hypot, sqrt
 from typing import Any
 
-from roamcheck.checker.sweeps.report.wording.overview import Row, with_rate
+from roamcheck.checker.sweeps.schema import Row
 
 ANY = "any failure"  # no property has a space in its name
+Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
+
+
+def with_rate(row: Row) -> dict[str, Any]:
+    """Return `row` with its violation rate and the 95% Wilson confidence interval."""
+    searches = row["searches"]
+    rate = row["violated"] / searches
+    centre = rate + Z_95 * Z_95 / 2 / searches
+    half = Z_95 * sqrt(rate * (1 - rate) / searches + Z_95 * Z_95 / 4 / searches**2)
+    scale = 1 + Z_95 * Z_95 / searches
+    low, high = max(0.0, (centre - half) / scale), min(1.0, (centre + half) / scale)
+    return {**row, "rate": rate, "low": low, "high": high}
 
 
 def compare_failures(variant: Row, base: Row) -> dict[str, Any] | None:
@@ -71,32 +83,3 @@ def trend(before: int, seeds_before: int, after: int, seeds_after: int) -> str:
     if higher["rate"] - lower["rate"] <= margin:
         return "unclear"
     return "fewer" if lower is new else "more"
-
-
-def rate_phrase(comparison: Row) -> str:
-    """Return a phrase such as "fails in fewer seeds (656 against 919 of 2,000)"."""
-    failing = comparison["failing"]
-    seeds = comparison["seeds"]
-    if not failing["base"] and not failing["variant"]:
-        return f"also fails in no seed (of {seeds['variant']:,})"
-    own_seeds = "" if seeds["base"] == seeds["variant"] else f" of {seeds['variant']:,}"
-    counts = f"{failing['variant']:,}{own_seeds} against {failing['base']:,} of {seeds['base']:,}"
-    if failing["trend"] == "unclear":
-        return f"fails in about as many seeds ({counts}, which may be chance)"
-    return f"fails in {failing['trend']} seeds ({counts})"
-
-
-def property_sentences(comparison: Row) -> list[str]:
-    """Name the properties that got better, and those that got worse."""
-    sentences = []
-    for change in ("fewer", "more"):
-        parts = [
-            f"{name} ({row['base']:,} → {row['variant']:,})"
-            for name, row in comparison["properties"].items()
-            if row["trend"] == change
-        ]
-        if parts:
-            sentences.append(f"{change.capitalize()} of its seeds violate {', '.join(parts)}.")
-    if len(sentences) == 2:
-        sentences[1] += " A run ends at its first failure, so fixing one can uncover another."
-    return sentences

@@ -21,9 +21,15 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS, SweepPlan
 from roamcheck.checker.sweeps.report.migration import reporting_damage, sweep_manifest
-from roamcheck.checker.sweeps.report.wording.overview import FAILING, SETTINGS
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
-from roamcheck.checker.sweeps.schema import JobRow, Row, has_violation, stored_warnings
+from roamcheck.checker.sweeps.schema import (
+    FAILING,
+    SETTINGS,
+    JobRow,
+    Row,
+    has_violation,
+    stored_warnings,
+)
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds

@@ -13,6 +13,7 @@ from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.report.engines.tables import TraceKey
+from roamcheck.checker.sweeps.report.summaries.comparison import configuration_key
 from roamcheck.checker.sweeps.report.summaries.kinds import CheckSummary
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
@@ -42,7 +43,7 @@ class Entry(NamedTuple):
 
     @property
     def key(self) -> tuple[str, ...]:
-        return overview.configuration_key(self.rows[0])
+        return configuration_key(self.rows[0])
 
     @property
     def properties(self) -> str:
@@ -63,7 +64,7 @@ def change_lists(summary: CheckSummary) -> Iterator[ChangeList]:
     varied = overview.varied_settings(summary)
     entries: dict[str, list[Entry]] = {}
     for change in TITLES:
-        alike = grouped(comparison[change], overview.configuration_key)
+        alike = grouped(comparison[change], configuration_key)
         entries[change] = sorted(
             (Entry(entry_name(rows[0], varied), rows) for rows in alike),
             key=lambda entry: overview.natural_order(entry.name),
@@ -134,4 +135,4 @@ def description(trace: str, describe: Callable[[Scenario], str] = describe_scena
 def explanations(summary: CheckSummary, change: str) -> dict[tuple[str, ...], Row]:
     """Return the rows of `summary.changes` with this kind of change, by configuration key."""
     rows = (row for row in summary.changes if row["change"] == change)
-    return {overview.configuration_key(row): row for row in rows}
+    return {configuration_key(row): row for row in rows}

@@ -89,6 +89,12 @@ def kinds_made(asked: Mapping[str, Any], cells: list[Row]) -> list[str]:
     return [kind for kind in asked["kinds"] if ("link-down" if kind == "merge" else kind) in made]
 
 
+def workload_text(asked: Mapping[str, Any], cells: list[Row]) -> str:
+    kinds = ", ".join(kinds_made(asked, cells)) or "none"
+    text = f"{', '.join(sizes_made(asked, cells))}; moves: {kinds}"
+    return text if has_former_rules(asked) else f"{text}; {RELIABLE_PUBLISHER}"
+
+
 def curves(summary: DeliverySummary) -> Iterable[list[Row]]:
     """Group the cells by their label and radio."""
     return grouped(summary.cells, itemgetter("label", "radio"))

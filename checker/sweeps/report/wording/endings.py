@@ -20,6 +20,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.assumptions import given_readings, in_words
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
+from roamcheck.checker.sweeps.report.summaries.comparison import is_required
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary, Summary
 from roamcheck.checker.sweeps.report.summaries.verdict import (
     OLD_ROWS,
@@ -27,11 +28,12 @@ from roamcheck.checker.sweeps.report.summaries.verdict import (
     Failure,
     SweepVerdict,
 )
+from roamcheck.checker.sweeps.schema import SETTINGS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
 from roamcheck.checker.verdicts.ending import Ending, Word
 
 from .limits import assumptions, merged, some_of, stored_facts
-from .overview import SETTINGS, is_required, scenario_noun
+from .overview import scenario_noun
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict

@@ -28,12 +28,9 @@ from roamcheck.checker.papers.presenter.labels import changes_sentence
 from roamcheck.checker.support.facts import listing
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.support.windows import IS_WINDOWS
+from roamcheck.checker.sweeps.report.summaries.hunts import size_column
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
-from roamcheck.checker.sweeps.report.summaries.rates import (
-    property_sentences,
-    rate_phrase,
-    seeds_by_property,
-)
+from roamcheck.checker.sweeps.report.summaries.rates import seeds_by_property
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.spec.properties import failure_label
@@ -101,10 +98,6 @@ class Discoveries(NamedTuple):
     label: str
     causes: Curve  # ends at the last shrunk seed, since only shrinking reveals a cause
     kinds: Curve
-
-
-def size_column(asked: Row) -> str:
-    return "nodes" if "nodes" in asked else "brokers"
 
 
 def causes_of(summary: HuntSummary, hunt: Row) -> list[Row]:
@@ -259,6 +252,35 @@ def verdict_sentences(hunt: Row, causes: list[Row]) -> Iterator[str]:
     elif doubt or not added:
         verdict = ". It ".join([*rates, "is not shown to break anything"])
         yield f"Compared with {base}, {label} {verdict}.{doubt}"
+
+
+def rate_phrase(comparison: Row) -> str:
+    """Return a phrase such as "fails in fewer seeds (656 against 919 of 2,000)"."""
+    failing = comparison["failing"]
+    seeds = comparison["seeds"]
+    if not failing["base"] and not failing["variant"]:
+        return f"also fails in no seed (of {seeds['variant']:,})"
+    own_seeds = "" if seeds["base"] == seeds["variant"] else f" of {seeds['variant']:,}"
+    counts = f"{failing['variant']:,}{own_seeds} against {failing['base']:,} of {seeds['base']:,}"
+    if failing["trend"] == "unclear":
+        return f"fails in about as many seeds ({counts}, which may be chance)"
+    return f"fails in {failing['trend']} seeds ({counts})"
+
+
+def property_sentences(comparison: Row) -> list[str]:
+    """Name the properties that got better, and those that got worse."""
+    sentences = []
+    for change in ("fewer", "more"):
+        parts = [
+            f"{name} ({row['base']:,} → {row['variant']:,})"
+            for name, row in comparison["properties"].items()
+            if row["trend"] == change
+        ]
+        if parts:
+            sentences.append(f"{change.capitalize()} of its seeds violate {', '.join(parts)}.")
+    if len(sentences) == 2:
+        sentences[1] += " A run ends at its first failure, so fixing one can uncover another."
+    return sentences
 
 
 def blamed(causes: Sequence[Row], blame: str | None) -> list[Row]:

@@ -11,18 +11,19 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from math import sqrt
 from typing import Any
 
 from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.support.text import plural, shell_command
+from roamcheck.checker.sweeps.report.summaries.comparison import configuration_key
 from roamcheck.checker.sweeps.report.summaries.kinds import (
     CheckSummary,
     ParameterSummary,
     ProbabilitySummary,
 )
-from roamcheck.checker.sweeps.schema import fails_only_strict
+from roamcheck.checker.sweeps.report.summaries.rates import with_rate
+from roamcheck.checker.sweeps.schema import FAILING, SETTINGS, fails_only_strict
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.spec.properties import FAILURES, PROPERTIES
@@ -31,19 +32,8 @@ from . import probabilities
 
 Row = Mapping[str, Any]
 Group = tuple[str, ...]  # the phrases that name some configurations, such as ("modular", "n=2")
-Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
 MAX_COMBINATION_COLUMNS = 12  # a larger sweep of a network has a column per parameter value
-FAILING = ("violated", "never")
 UNDECIDED = ("holds-within", "unknown")
-# The columns that hold a scenario's settings, each with its key in the sweep's manifest.
-SETTINGS = {
-    "readings": "readings",
-    "radio": "radios",
-    "world": "worlds",
-    "in_flight": "in_flight",
-    "bounce": "bounce",
-    "client_links": "client_links",
-}
 
 
 @dataclass
@@ -182,16 +172,6 @@ def comparison_sentence(comparison: Row) -> str:
 def required_configurations(comparison: Row, change: str) -> set[tuple[str, ...]]:
     """Return the configurations in which a required property has this change."""
     return {configuration_key(row) for row in comparison[change] if row["required"]}
-
-
-def configuration_key(row: Row) -> tuple[str, ...]:
-    return tuple(row[name] for name in ("scenario", "place", *SETTINGS))
-
-
-def is_required(asked: Row, name: str) -> bool:
-    """Return whether a property affects a scenario's outcome. An explicitly selected one does."""
-    is_selected = name in (asked.get("properties") or ())
-    return is_selected or name not in PROPERTIES or PROPERTIES[name].required
 
 
 # ---- the heat map --------------------------------------------------------------------------------
@@ -406,17 +386,6 @@ def format_verdict(row: Row | None, combination: Row) -> str:
 
 
 # ---- rates and causes ----------------------------------------------------------------------------
-
-
-def with_rate(row: Row) -> dict[str, Any]:
-    """Return `row` with its violation rate and the 95% Wilson confidence interval."""
-    searches = row["searches"]
-    rate = row["violated"] / searches
-    centre = rate + Z_95 * Z_95 / 2 / searches
-    half = Z_95 * sqrt(rate * (1 - rate) / searches + Z_95 * Z_95 / 4 / searches**2)
-    scale = 1 + Z_95 * Z_95 / searches
-    low, high = max(0.0, (centre - half) / scale), min(1.0, (centre + half) / scale)
-    return {**row, "rate": rate, "low": low, "high": high}
 
 
 def violation_rates(summary: CheckSummary) -> list[dict[str, Any]]:

@@ -7,49 +7,21 @@ page share these sentences and tables.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.schema import JobRow, as_judged, fails_only_strict, shown_warnings
-from roamcheck.checker.sweeps.stores.store import Store
+from roamcheck.checker.sweeps.report.summaries.probabilities import SETTINGS
+from roamcheck.checker.sweeps.schema import JobRow, fails_only_strict, shown_warnings
 from roamcheck.checker.verdicts.gate import NOT_STRICT
-
-# The columns that name a configuration, with their headings.
-SETTINGS = {
-    "network": "network",
-    "scenario": "scenario",
-    "place": "file",
-    "label": "parameters",
-    "protocol": "protocol",
-    "readings": "readings",
-    "world": "world",
-    "in_flight": "in-flight",
-    "bounce": "bounce",
-    "client_links": "client-links",
-    "radio": "radio",
-    "loss": "loss",
-}
-RESULTS = ("outcome", "complete", "states", "probabilities", "fault_model", "warnings", "error")
 
 
 class Table(NamedTuple):
     title: str
     columns: list[str]
     rows: list[list[str]]
-
-
-def configurations(
-    store: Store, keys: Collection[str] | None = None, passing: Collection[int] = ()
-) -> list[JobRow]:
-    """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
-    rows = store.rows(
-        ["job", "number", *SETTINGS, *RESULTS, "passes_strict", "warning_codes", "warning_subjects"]
-    )
-    chosen = (as_judged(row, passing) for row in rows if keys is None or row["job"] in keys)
-    return sorted(chosen, key=lambda row: row["number"])
 
 
 def result_sentence(rows: Sequence[JobRow]) -> str:

@@ -8,8 +8,8 @@ from math import sqrt
 import pyarrow.parquet as pq
 import pytest
 
+from roamcheck.checker.sweeps.report.summaries.rates import with_rate
 from roamcheck.checker.sweeps.report.wording.hunt_rates import rate_text
-from roamcheck.checker.sweeps.report.wording.overview import with_rate
 from support.commands import roamcheck
 from support.reports import report_json
 from support.stored import copy_sample

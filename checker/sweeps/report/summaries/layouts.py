@@ -1,0 +1,63 @@
+"""Lists the columns and tallies that the report needs of each kind of sweep.
+
+In a hunt, the jobs without a seed are findings. Only one table grows with the number of seeds: a
+hunt's convergence times, since a median needs every value.
+"""
+
+from roamcheck.checker.sweeps.report.engines.tables import MADE, Layout, Tally
+
+# The columns in which all jobs of a configuration agree.
+CONFIGURATION = (
+    *("number", "place", "network", "label", "scenario", "protocol", "readings", "world"),
+    *("in_flight", "bounce", "client_links", "radio"),
+)
+JOB_COLUMNS = (
+    *CONFIGURATION,
+    *("job", "engine", "seed", "outcome", "params", "complete", "bounded", "states", "runs"),
+    *("error", "seconds", "fault_model", "loss", "passes_strict"),
+)
+TALLIES = {
+    # The time is summed as an integer, so that it does not depend on the order of the jobs.
+    "work": Tally(
+        (*CONFIGURATION, "searched", "outcome", "bounded", "passes_strict", "has_runs"),
+        sums=("states", "runs", "microseconds"),
+    ),
+    "verdicts": Tally(
+        ("number", "searched", "engine", "outcome"),
+        items="verdicts",
+        fields=("property", "verdict", "length", "why"),
+    ),
+    "violations": Tally(
+        ("number", "searched"), items="traces", fields=("property", "promised", "length", "cause")
+    ),
+    "passed": Tally(("protocol",), items="lines"),
+}
+SWEEP_LAYOUT = Layout(JOB_COLUMNS, TALLIES)
+_KIND = ("failed_property", "failed_conjunct", "suspected")
+# In a hunt, only the few shrunk failures have traces, so `jobs` can include the traces.
+BRIEF_HUNT_LAYOUT = Layout(
+    (
+        *("job", "number", "label", "seed", "outcome", "runs", "error", "seconds", *_KIND),
+        *("brokers", "subscribers", "moves", "steps", "shrunk_seed", "scenario", "scenario_text"),
+        *("cause_key", "cause_text", "cause_readings", "traces", "pair"),
+        *("cause_functions", "base_outcome", "blame", "nodes", "graph", "links", "place"),
+        *("convergence", "result", "fails_with", "passes_with", "move_counts"),
+    ),
+    {
+        "work": Tally(
+            ("number", "searched", "outcome", "brokers", "nodes", "blame", *_KIND), sums=("steps",)
+        ),
+        "verdicts": Tally(
+            ("number", "searched", "failed_property", "suspected"),
+            items="verdicts",
+            fields=("property", "why"),
+        ),
+        "moves": Tally(("number", "searched", *MADE.values())),
+        "convergence": Tally(("number", "nodes", "convergence")),
+        "pairs": Tally(("number", "pair")),  # only the first seeds compare costs
+    },
+)
+HUNT_LAYOUT = Layout(
+    BRIEF_HUNT_LAYOUT.columns,
+    {**BRIEF_HUNT_LAYOUT.tallies, "passed": Tally(("number",), items="lines")},
+)

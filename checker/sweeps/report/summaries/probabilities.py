@@ -1,0 +1,36 @@
+"""Reads the rows of a sweep of probabilities: one for each configuration and loss rate."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from roamcheck.checker.sweeps.schema import JobRow, as_judged
+from roamcheck.checker.sweeps.stores.store import Store
+
+# The columns that name a configuration, with their headings.
+SETTINGS = {
+    "network": "network",
+    "scenario": "scenario",
+    "place": "file",
+    "label": "parameters",
+    "protocol": "protocol",
+    "readings": "readings",
+    "world": "world",
+    "in_flight": "in-flight",
+    "bounce": "bounce",
+    "client_links": "client-links",
+    "radio": "radio",
+    "loss": "loss",
+}
+RESULTS = ("outcome", "complete", "states", "probabilities", "fault_model", "warnings", "error")
+
+
+def configurations(
+    store: Store, keys: Collection[str] | None = None, passing: Collection[int] = ()
+) -> list[JobRow]:
+    """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
+    rows = store.rows(
+        ["job", "number", *SETTINGS, *RESULTS, "passes_strict", "warning_codes", "warning_subjects"]
+    )
+    chosen = (as_judged(row, passing) for row in rows if keys is None or row["job"] in keys)
+    return sorted(chosen, key=lambda row: row["number"])

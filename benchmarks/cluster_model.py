@@ -88,7 +88,7 @@ class Wave:
         self.cluster = cluster
         self.total = len(tasks)
         self.done = 0
-        self.receipts: spark_runner.Receipts = {}  # of the tasks that have begun
+        self.receipts: dict[int, Any] = {}  # of the tasks that have begun
         cluster.advance(cluster.costs.wave)
         cluster.waiting += [(self, index, task) for index, task in enumerate(tasks)]
         cluster.fill_slots()
@@ -276,7 +276,7 @@ def measure_folder(folder: Path, sample: pa.Table, files: int, is_shared: bool) 
         )
 
     def receive(outputs: list[SimpleNamespace]) -> None:
-        _, received = spark_runner.receive_files(store, SimpleNamespace(collect=lambda: outputs))
+        _, received = store.run_wave(SimpleNamespace(collect=lambda: outputs))
         store.accept_totals(queries, received)
 
     def barrier() -> None:

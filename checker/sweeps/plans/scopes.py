@@ -26,14 +26,12 @@ from roamcheck.checker.support.storage.filenames import distinct_name, safe_stem
 from roamcheck.checker.sweeps.jobs import Job, JobList, ReportsDeaths, signature
 from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
 from roamcheck.checker.sweeps.schema import JobRow, Row
-from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.papers.scenario import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
 
 from .hunts.plan import LABEL_COLUMNS, labels, variant_checksums
-from .hunts.results import write_findings
 from .rows import (
     DEFAULTS,
     JobLimits,
@@ -51,9 +49,7 @@ from .sweep import SweepPlan
 class ScopePlan(SweepPlan):
     def export(self, store: Store) -> None:
         store.export_violations()
-        if isinstance(store, LocalStore):
-            for row in store.rows():
-                write_findings(store, finding_files(row))
+        store.export_findings(map(finding_files, store.rows()))
 
 
 @dataclass(frozen=True)

@@ -11,8 +11,9 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from math import isfinite
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -137,18 +138,21 @@ def reporting_damage(place: str) -> Iterator[None]:
 
 def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[JobRow]]:
     """Yield batches of job rows with their traces. Violations of unfinished jobs are dropped."""
+    # Locally, read jobs/NAME with violations/NAME. At a URI, the name "" reads the whole table.
+    if isinstance(store, RemoteStore):
+        names, read = [""], partial(_read_at_uri, store)
+    else:
+        names, read = [path.name for path in store.pieces()], partial(_read_file, store.location)
     # `apart` has the numbers of the jobs that assume `notice = apart`. It serves only to derive the
     # column `world`, which already exists if the manifest has "worlds".
-    apart = set() if "worlds" in manifest["asked"] else _jobs_with_separate_notices(store)
-    # Locally, read jobs/NAME with violations/NAME. At a URI, the name "" reads the whole table.
-    names = [path.name for path in store.files()] if isinstance(store, LocalStore) else [""]
+    apart = set() if "worlds" in manifest["asked"] else _jobs_with_separate_notices(read)
     keys: set[str] = set()
     for name in names:
         # (configuration number, seed) -> the violations of that job.
         traces: dict[tuple[int, int | None], list[ViolationEntry]] = {}
-        for violation in _read_table(store, f"violations/{name}", VIOLATIONS):
+        for violation in read(f"violations/{name}", VIOLATIONS):
             traces.setdefault((violation["number"], violation["seed"]), []).append(violation)
-        rows: list[JobRow] = _read_table(store, f"jobs/{name}", JOBS)
+        rows: list[JobRow] = read(f"jobs/{name}", JOBS)
         for row in rows:
             row |= {"attempt": 1, "traces": traces.get((row["number"], row["seed"]), [])}
             if row["job"] in keys:  # the same configuration from another file, not a retry
@@ -158,12 +162,13 @@ def _convert_chunks(store: Store, manifest: Manifest) -> Iterator[list[JobRow]]:
         yield rows
 
 
-def _read_table(store: Store, name: str, schema: pa.Schema) -> list[Any]:
-    """Return the rows of a file or, at a URI, of a folder; none if it does not exist."""
-    if isinstance(store, RemoteStore):
-        with store.translating_errors():
-            return [*store.table(name, schema).toArrow().to_pylist(maps_as_pydicts="strict")]
-    path = Path(store.location, name)
+def _read_at_uri(store: RemoteStore, name: str, schema: pa.Schema) -> list[Any]:
+    with store.translating_errors():
+        return [*store.table(name, schema).toArrow().to_pylist(maps_as_pydicts="strict")]
+
+
+def _read_file(folder: str, name: str, _: pa.Schema) -> list[Any]:
+    path = Path(folder, name)
     return read_rows(path) if path.exists() else []
 
 
@@ -182,14 +187,14 @@ def _derive_assumptions(row: JobRow, is_apart: bool) -> JobRow:
     return {}
 
 
-def _jobs_with_separate_notices(store: Store) -> set[int]:
+def _jobs_with_separate_notices(read: Callable[[str, pa.Schema], list[Any]]) -> set[int]:
     """Return the numbers of the jobs that assume `notice = apart`.
 
     Commit e5db5db stored that assumption only in the folder `plan/`.
     """
     return {
         row["number"]
-        for row in _read_table(store, "plan/explore.parquet", PLAN)
+        for row in read("plan/explore.parquet", PLAN)
         if row["asked"] is not None
         and json.loads(row["asked"])["scenario"].get("assume", {}).get("notice") == "apart"
     }
@@ -210,20 +215,19 @@ def read_grid_lines(folder: Path) -> Iterator[tuple[str, Row]]:
 
 def _grid_manifest(store: Store) -> Manifest:
     """Return a manifest for a folder that has only `grid.jsonl`. Raises FileError."""
-    if not isinstance(store, LocalStore) or not exists(str(store.path / LINES)):
+    folder = Path(store.location)  # a URI has no such folder on this machine
+    if not exists(str(folder / LINES)):
         raise FileError(
             f"{store.location}: not a sweep folder (it has no {MANIFEST}); pass the --out folder of"
             " `roamcheck sweep`"
         )
-    lines = content_lines(read_text(str(store.path / LINES), MAX_GRID_BYTES))
+    lines = content_lines(read_text(str(folder / LINES), MAX_GRID_BYTES))
     first = next(filter(None, (parse_object(line) for _, line in lines)), None)
     if first is None:
-        raise FileError(
-            f"{store.path / LINES}: holds no results; expected one JSON object per line"
-        )
+        raise FileError(f"{folder / LINES}: holds no results; expected one JSON object per line")
     if "also" in first:  # only the records of an evaluation have this key
         return {"kind": "evaluation"}
-    asked = read_manifest(store.path / LEGACY_MANIFEST, formats.GRID) or {}
+    asked = read_manifest(folder / LEGACY_MANIFEST, formats.GRID) or {}
     asked.setdefault("network", first.get("network"))
     # The planned number of configurations is unknown. With 0, the report uses the number explored.
     return {"format": formats.GRID, "kind": NETWORK, "asked": asked, "questions": 0}

@@ -7,7 +7,6 @@ because a Spark Connect client has no other access.
 from __future__ import annotations
 
 import json
-from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -22,7 +21,7 @@ from roamcheck.checker.sweeps.schema import INHERITED, JOBS, VIOLATIONS, JobRow
 
 from . import frames, store
 from .parquet import table_rows
-from .store import AMENDMENTS, MANIFEST, Store
+from .store import AMENDMENTS, MANIFEST, RECEIPT, Store, WaveResult
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -53,9 +52,10 @@ class ClusterStore(Store):
         """Have Spark cache a wave when it runs. The wave may have more columns than the store."""
         self.waves.append(wave.persist())
 
-    @abstractmethod
-    def keep(self, wave: DataFrame) -> None:
-        """Add the rows of a wave that has run. Several threads may call this at once."""
+    def run_wave(self, wave: DataFrame) -> WaveResult:
+        """Run a wave into Spark's cache. No row passes the driver."""
+        outputs = wave.select(RECEIPT.name).dropna().collect()
+        return dict(json.loads(output.receipt) for output in outputs), {}
 
     def rows_of(self, waves: Sequence[DataFrame]) -> DataFrame:
         return frames.union(waves).select(*self.schema.names)
@@ -127,6 +127,8 @@ class RemoteStore(ClusterStore):
                 store.note_new_start(self.location, json.loads(text))
         elif store.is_same_release(stored):
             store.require_same_inputs(self.location, stored, json.loads(text), resume)
+            if self.schema == JOBS:
+                self.look_for_violation()  # now, since Spark may be dead when the sweep ends
         else:
             raise FileError(
                 f"{self.location}: holds the results of another release of roamcheck; name another"
@@ -182,8 +184,9 @@ class RemoteStore(ClusterStore):
     def revision(self) -> object:
         return self.writes
 
-    def keep(self, wave: DataFrame) -> None:
-        """Write this wave and any other waiting waves to `jobs/`, with Spark's own writer."""
+    def run_wave(self, wave: DataFrame) -> WaveResult:
+        """Run a wave, and write it and any waiting waves to `jobs/`, with Spark's own writer."""
+        result = super().run_wave(wave)
         self.unwritten.append(wave)
         # Two Spark jobs that write to one folder would delete each other's temporary files.
         with self.lock:
@@ -192,6 +195,7 @@ class RemoteStore(ClusterStore):
                 frames.append_parquet(self.rows_of(waves), f"{self.location}/jobs")
                 for written in waves:
                     self.waves.remove(written.unpersist())
+        return result
 
     def tidy(self) -> None:
         self.unwritten.clear()
@@ -217,6 +221,9 @@ class CachedStore(ClusterStore):
     schema: pa.Schema = JOBS
     location: str = "Spark's cache"
     prepared: dict[str, Any] | None = None
+    tasks_may_stop_early = False  # a recomputed task must give the same rows again
+    # Each wave lengthens the query plan, and a kill loses all cached rows anyway.
+    min_wave_rounds = 3
 
     def manifest(self) -> dict[str, Any] | None:
         return self.prepared
@@ -244,10 +251,7 @@ class CachedStore(ClusterStore):
     def revision(self) -> object:
         return len(self.waves)
 
-    def keep(self, wave: DataFrame) -> None:
-        """Leave the wave in the cache."""
-
-    def merge(self) -> DataFrame:
+    def lasting_frame(self) -> DataFrame:
         """Return all rows as one cached DataFrame, which outlasts `release`."""
         with self.translating_errors():
             merged = self.frame().persist()

@@ -15,8 +15,7 @@ from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.sweeps.jobs import Job, signature
 from roamcheck.checker.sweeps.plans.grid import Combination
 from roamcheck.checker.sweeps.schema import BOOKKEEPING, Row
-from roamcheck.checker.sweeps.stores.parquet import write_table
-from roamcheck.checker.sweeps.stores.storage import LocalStore, Store
+from roamcheck.checker.sweeps.stores.storage import Store
 from roamcheck.model.support import formats
 from roamcheck.nodes.errors import UsageError
 from roamcheck.simulator.radio.experiment import Metrics
@@ -118,13 +117,12 @@ def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
     # By job key, in the order in which the jobs were planned. A failed row has no "result".
     rows = {row["job"]: row for row in sorted(stored, key=lambda row: (row["number"], row["job"]))}
     records = {key: json.loads(row["result"]) for key, row in rows.items() if row["result"]}
-    # The derived files, grid.jsonl and runs.parquet, exist only in a local folder.
-    if records and isinstance(store, LocalStore):
+    if records:
         store.export_lines(records.values())
         table = pa.Table.from_pylist(
             [*map(flatten, records.values())], metadata={"format": formats.EVALUATION}
         )
-        write_table(store.path / RUNS, table)
+        store.export_table(RUNS, table)
     return [
         records.get(job.key) or {"set": job.payload, "error": rows[job.key]["error"]}
         for job in jobs

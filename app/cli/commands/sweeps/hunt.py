@@ -26,7 +26,7 @@ from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.summary import hunt_summary
 from roamcheck.checker.sweeps.report.wording.endings import sweep_ending
 from roamcheck.checker.sweeps.schema import JobRow, Row
-from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
+from roamcheck.checker.sweeps.stores.local_store import FINDINGS
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.gate import Gate
@@ -55,9 +55,8 @@ def print_hunt(
     verdict = replace(judge_hunts(store, gate), has_ended_early=not total["complete"])
     counts = verdict.counts
     out = total["out"]
-    has_files = isinstance(store, LocalStore)
     hunts = [
-        {"number": number, **entry, **hunt_json(number, counts, has_files)}
+        {"number": number, **entry, **hunt_json(number, counts, store)}
         for number, entry in enumerate(plan.asked["configurations"])
     ]
     for hunt in hunts:
@@ -81,7 +80,7 @@ def print_hunt(
             report.warn(f"error: {hunt['label']}, seed {error['seed']}: {error['error']}")
     print_warnings(verdict, lines.quiet, is_asked=True)
     details = [detail("steps", f"{counts.steps.total():,}")]
-    if has_files and any(map(finding_files, counts.findings)):
+    if any(store.finding_path(name) for row in counts.findings for name in finding_files(row)):
         details.append(detail("files", f"the shrunk failures are in {out.rstrip('/')}/{FINDINGS}"))
     ending = sweep_ending(verdict, summary).adding(*details)
     return ending if lines.quiet else print_rates(summary, ending)
@@ -93,7 +92,7 @@ def brief_summary(store: Store) -> HuntSummary:
     return with_shown_names(summary, summary.asked)
 
 
-def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
+def hunt_json(number: int, counts: Tally, store: Store) -> Row:
     """Return the JSON results of the configuration with index `number`."""
     outcomes = Counter({name: n for (owner, name), n in counts.outcomes.items() if owner == number})
     findings = [row for row in counts.findings if row["number"] == number]
@@ -117,15 +116,14 @@ def hunt_json(number: int, counts: Tally, has_files: bool) -> Row:
         "failures": failures,
         "cut_short": counts.cut_short[number],
         "inherited": counts.inherited[number],
-        "findings": [finding_json(row, has_files) for row in findings],
+        "findings": [finding_json(row, store) for row in findings],
         "errors": [{"seed": seed, "error": text} for seed, text in sorted(errors)],
     }
 
 
-def finding_json(row: JobRow, has_files: bool) -> Row:
+def finding_json(row: JobRow, store: Store) -> Row:
     """Return a finding as JSON, with file paths that are relative to the sweep's folder."""
-    names = finding_files(row) if has_files else ()
-    paths = {name: f"{FINDINGS}/{name}" for name in names}
+    paths = {name: store.finding_path(name) for name in finding_files(row)}
     traces = {
         entry["property"]: paths.get(trace_file(row, entry["property"])) for entry in row["traces"]
     }

@@ -316,7 +316,6 @@ def run_queries(
         summarize,
     )
     from roamcheck.checker.sweeps.report.wording.hunt_overview import WarningOutcome
-    from roamcheck.checker.sweeps.stores.local_store import LocalStore
     from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
 
     with (
@@ -335,7 +334,7 @@ def run_queries(
         with open_sweep(folder, session) as store:
             manifest = sweep_manifest(store)
             is_local = isinstance(parse_location(folder), Path) and master != NO_SPARK
-            if is_local and isinstance(store, LocalStore) and not store.is_read_by_spark():
+            if is_local and not store.is_read_by_spark():
                 warn_unused(
                     ["master", "conf"], "on this folder, which is read faster without Spark"
                 )

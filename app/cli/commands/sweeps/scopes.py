@@ -10,7 +10,6 @@ from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.report.summary import scope_summary
-from roamcheck.checker.sweeps.stores.local_store import FINDINGS, LocalStore
 from roamcheck.checker.sweeps.stores.store import Store
 
 from .tables import print_scope_report
@@ -27,12 +26,11 @@ def print_scopes(
     """Print all stored results. `total` has the JSON keys "out", "questions" and "complete"."""
     summary = scope_summary(store, dict(plan.asked), verdict.passing)
     out = total["out"]
-    has_files = isinstance(store, LocalStore)
     folder = store.location if out.startswith("file:") else out
     for cause in summary.causes:
-        stem = Path(folder, FINDINGS, cause["scenario"])
-        cause["scenario_file"] = f"{stem}.toml" if has_files and cause["scenario_text"] else None
-        cause["trace"] = f"{stem}.jsonl" if has_files and cause["trace"] else None
+        for key, suffix in ("scenario_file", ".toml"), ("trace", ".jsonl"):
+            path = store.finding_path(cause["scenario"] + suffix)
+            cause[key] = path and str(Path(folder, path))
     results = {name: summary[name] for name in ("result", "scopes", "causes", "errors")}
     lines.add({**results, **verdict.to_json(), **total, "seconds": round(seconds, 3)})
     lines.close()

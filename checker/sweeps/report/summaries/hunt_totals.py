@@ -10,7 +10,7 @@ from itertools import chain
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcheck.checker.sweeps.report.engines.batches import JobBatches, conform, schema_of
+from roamcheck.checker.sweeps.report.engines.batches import conform, schema_of
 from roamcheck.checker.sweeps.report.engines.on_arrow import (
     added_up,
     expanded,
@@ -21,8 +21,7 @@ from roamcheck.checker.sweeps.report.engines.tables import (
     Layout,
 )
 from roamcheck.checker.sweeps.schema import JOBS
-from roamcheck.checker.sweeps.stores.local_store import LocalStore
-from roamcheck.checker.sweeps.stores.store import Query
+from roamcheck.checker.sweeps.stores.store import Query, Store
 
 from .layouts import BRIEF_HUNT_LAYOUT, HUNT_LAYOUT
 
@@ -71,20 +70,9 @@ def merge_tables(results: Iterable[list[tuple[str, bytes]]]) -> list[tuple[str, 
     return merged
 
 
-def hunt_tables(
-    store: LocalStore, is_brief: bool, is_timed: bool
-) -> Iterator[tuple[str, pa.Table]]:
-    """Yield the named tables of a hunt's report from the store's running totals.
-
-    Only the convergence times are read from the files, and only if `is_timed`.
-    """
+def hunt_tables(store: Store, is_brief: bool) -> Iterator[tuple[str, pa.Table]]:
+    """Yield the named tables of a hunt's report from the store's running totals."""
     query = hunt_query(is_brief)
     empty = query.summary([JOBS.empty_table()])  # the tables must exist even without rows
     for name, part in chain(empty, *store.summarize(*query)):
         yield name, pickle.loads(part)
-    if is_timed:
-        tally = HUNT_LAYOUT.tallies["convergence"]
-        for jobs in JobBatches(store).read(
-            dict.fromkeys((*tally.keys, "seed", "runs", "seconds"), ())
-        ):
-            yield "convergence", added_up(expanded(with_derived_columns(jobs), tally), tally)

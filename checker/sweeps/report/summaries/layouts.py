@@ -61,3 +61,7 @@ HUNT_LAYOUT = Layout(
     BRIEF_HUNT_LAYOUT.columns,
     {**BRIEF_HUNT_LAYOUT.tallies, "passed": Tally(("number",), items="lines")},
 )
+CONVERGENCE_LAYOUT = Layout(
+    ("job", "number", "seed", "runs", "error", "seconds", "nodes", "convergence"),
+    {"convergence": HUNT_LAYOUT.tallies["convergence"]},
+)

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 import pyarrow as pa
 
@@ -134,7 +135,7 @@ def merge_gathered(
     return found
 
 
-def summarize_matrix(store: Store, asked: Row) -> Row:
+def summarize_matrix(store: Store, asked: Mapping[str, Any]) -> Row:
     """Return the table of models. Its "traces" have the keys needed to save and draw them."""
     found = merge_gathered(store.summarize(gather, COLUMNS))
     settings = {number: settings_of(found[number].names, asked) for number in sorted(found)}
@@ -167,7 +168,7 @@ def summarize_matrix(store: Store, asked: Row) -> Row:
     }
 
 
-def settings_of(names: JobRow, asked: Row) -> list[str]:
+def settings_of(names: JobRow, asked: Mapping[str, Any]) -> list[str]:
     params = sorted(names["params"].items())  # Spark does not keep the order of a map
     world = [f"world={names['world']}"] if asked["--world"] else []
     entries = asked.get("configurations", ())  # only a hunt has them

@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
@@ -27,17 +26,14 @@ from roamcheck.checker.sweeps.schema import (
     SETTINGS,
     JobRow,
     Row,
-    has_violation,
     stored_warnings,
 )
-from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, SCOPES, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.unreached import Unreached
-from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.protocols import PROTOCOLS
 
@@ -395,15 +391,3 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
 
     for scope in scopes:
         scope.notices = [each for each in scope.notices if not is_refuted(each)]
-
-
-def look_for_violation(store: Store) -> bool:
-    """Return whether the store is known to hold a violation.
-
-    Read errors are ignored, and a local folder is read without Spark, since Spark may have died.
-    """
-    reader = LocalStore(store.path) if isinstance(store, LocalStore) else store
-    if not store.has_violation:
-        with suppress(RoamcheckError, OSError, MemoryError):
-            store.has_violation = any(reader.scan(has_violation, ["exit_code"]))
-    return store.has_violation

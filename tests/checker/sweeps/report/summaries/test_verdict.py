@@ -12,7 +12,6 @@ from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.summaries.verdict import (
     SweepVerdict,
     judge_sweep,
-    look_for_violation,
 )
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.storage import RemoteStore
@@ -167,4 +166,4 @@ def test_on_spark(tmp_path, monkeypatch):
         seeded_plan(range(5)).prepare(store, resume=True)
         assert judge_sweep(store, Gate()).missing == 3
     monkeypatch.setattr(store, "scan", raising(SparkJobError("gone")))
-    assert look_for_violation(store)
+    assert store.look_for_violation()

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from threading import Lock
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
 
 import pyarrow as pa
@@ -27,9 +27,6 @@ if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
 
-T = TypeVar("T")
-
-
 class ClusterStore(Store):
     """A store whose rows are read through a Spark session."""
 
@@ -43,10 +40,6 @@ class ClusterStore(Store):
             frame = self.frame().select(*columns or ["*"])
             table = self.run(frame.toArrow)
         yield from table_rows(table)
-
-    def scan(self, summary: frames.Summary[T], columns: Sequence[str]) -> list[T]:
-        with self.translating_errors():
-            return self.scan_frame(self.frame(), summary, columns)
 
     def hold(self, wave: DataFrame) -> None:
         """Have Spark cache a wave when it runs. The wave may have more columns than the store."""
@@ -111,16 +104,9 @@ class RemoteStore(ClusterStore):
         with self.translating_errors():
             return {row.value for row in self.run(frame.collect)}
 
-    def prepare(
-        self, kind: str, asked: Mapping[str, Any], configurations: int, resume: bool, **record: Any
-    ) -> None:
-        """Write the manifest of a new sweep, or raise FileError unless the stored one can resume.
-
-        `kind` is the type of work, `asked` holds the inputs that the rows depend on, and
-        `configurations` is how many were planned. `resume` permits reusing stored rows.
-        """
+    def begin(self, manifest: dict[str, Any], resume: bool) -> None:
         stored = self.manifest()
-        text = json.dumps(store.make_manifest(kind, asked, configurations) | record)
+        text = json.dumps(manifest)
         if stored is None:
             self.create(text)
             if resume:
@@ -228,10 +214,8 @@ class CachedStore(ClusterStore):
     def manifest(self) -> dict[str, Any] | None:
         return self.prepared
 
-    def prepare(
-        self, kind: str, asked: Mapping[str, Any], configurations: int, resume: bool, **record: Any
-    ) -> None:
-        self.prepared = store.make_manifest(kind, asked, configurations) | record
+    def begin(self, manifest: dict[str, Any], resume: bool) -> None:
+        self.prepared = manifest
 
     def amend(self, counts: Mapping[str, object]) -> None:
         self.prepared = {**(self.prepared or {}), **counts}

@@ -27,10 +27,6 @@ class FolderMark:
     path: str
     identity: tuple[int, ...] | None
 
-    @classmethod
-    def from_file(cls, path: Path) -> FolderMark:
-        return cls(str(path.resolve()), file_identity(str(path)))
-
     def is_visible(self) -> bool:
         """Return whether this process sees the same file, with the same permissions."""
         return self.identity is not None and file_identity(self.path) == self.identity

@@ -236,7 +236,7 @@ def verdict_sentences(hunt: Row, causes: list[Row]) -> Iterator[str]:
     """Yield the headline of a variant or mutant: what it breaks, and how often it fails."""
     label = hunt["label"]
     base = hunt["base_label"]
-    runs = shrunk(blamed(causes, "undecided"))
+    runs = sum(cause["shrunk"] for cause in blamed(causes, "undecided"))
     doubt = f" Whether {base} fails too is undecided in {plural(runs, 'run')}." if runs else ""
     rates = [rate_phrase(hunt["comparison"])] if hunt["comparison"] else []
     added = [cause for cause in causes if is_added(cause)]
@@ -294,10 +294,6 @@ def is_added(cause: Row) -> bool:
 
 def regressions(causes: Sequence[Row]) -> list[Row]:
     return [cause for cause in blamed(causes, "own") if not is_added(cause)]
-
-
-def shrunk(causes: list[Row]) -> int:
-    return sum(cause["shrunk"] for cause in causes)
 
 
 def bounds(summary: HuntSummary) -> list[str]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -114,6 +114,11 @@ def result_sentences(summary: CheckSummary) -> list[str]:
     if invalid := sum(r["errors"] for r in summary.outcomes if model_name(summary, r) is None):
         sentences.append(f"{plural(invalid, 'scenario')} could not be loaded.")
     return sentences or ["The sweep has no configurations."]
+
+
+def missing_sentences(count: int | None, noun: str) -> Iterator[str]:
+    if count:
+        yield f"Not finished: {plural(count, noun)} missing; repeat the sweep with --resume."
 
 
 def model_name(summary: CheckSummary, row: Row) -> str | None:

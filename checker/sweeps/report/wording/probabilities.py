@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.support.facts import Fact
@@ -16,12 +15,6 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.summaries.probabilities import SETTINGS
 from roamcheck.checker.sweeps.schema import JobRow, fails_only_strict, shown_warnings
 from roamcheck.checker.verdicts.gate import NOT_STRICT
-
-
-class Table(NamedTuple):
-    title: str
-    columns: list[str]
-    rows: list[list[str]]
 
 
 def result_sentence(rows: Sequence[JobRow]) -> str:
@@ -64,8 +57,8 @@ def job_name(row: JobRow, names: Sequence[str]) -> str:
     return ", ".join(filter(None, parts))
 
 
-def tables(rows: Sequence[JobRow]) -> Iterator[Table]:
-    """Yield a table for each property that can be violated. Equal tables are merged."""
+def tables(rows: Sequence[JobRow]) -> Iterator[tuple[str, list[str], list[list[str]]]]:
+    """Yield (title, columns, rows) for each property that can be violated. Merge equal tables."""
     solved = [row for row in rows if row["probabilities"]]
     names = varied_settings(solved)
     cells: dict[str, list[tuple[str, ...]]] = {}  # by property
@@ -82,7 +75,7 @@ def tables(rows: Sequence[JobRow]) -> Iterator[Table]:
     columns = [*(SETTINGS[name] for name in names), "min", "max"]
     for table, properties in merged.items():
         title = f"probability of violating {', '.join(properties)}"
-        yield Table(title, columns, [[*line] for line in table])
+        yield title, columns, [[*line] for line in table]
 
 
 def never_violated(rows: Sequence[JobRow]) -> list[str]:

@@ -1,5 +1,5 @@
 """Start Spark sessions, ship code to their executors, and explain their errors.
 
-Batches of checks (sweeps) and the distributed search use this package. pyspark is an optional
-dependency and is imported only on use.
+Sweeps and the distributed search use this package. It packs files and objects, but loads no model:
+`checker/shipping.py` packs a whole model with it. pyspark is optional, and is imported only on use.
 """

@@ -6,5 +6,9 @@ of the BFS is one Spark job. The executors compute the successors of the newest 
 states that it has seen before, by looking in sorted files of fingerprints (delayed duplicate
 detection).
 
+A state is a vector with one value ID for each slot. Each process has its own *local IDs*, and the
+driver assigns the *shared IDs* on which all processes agree. A value travels as a *term*: nested
+tuples in the format of `nodes/objects/forms.py`.
+
 `engine` is the entry point, `frontier` runs on the driver, and `tasks` runs on the executors.
 """

@@ -2,11 +2,9 @@
 
 A block is one row of an Arrow table, so Spark never handles individual states.
 
-A state is a vector with one value ID for each *slot*, such as a node or a channel. Each process
-numbers the values in its own way. So a block uses the *shared* IDs on which all processes have
-agreed (see `values.py`), and includes the bytes of any value that has no shared ID yet. Any process
-that knows the shared values can decode a block, and blocks can be joined without deserializing a
-value.
+Each process numbers the values in its own way. So a block uses the shared IDs, and includes the
+bytes of any value that has no shared ID yet. Any process that knows the shared values can decode a
+block, and blocks can be joined without deserializing a value.
 """
 
 from __future__ import annotations

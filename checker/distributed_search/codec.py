@@ -1,7 +1,7 @@
 """Serialize the parts of a state, such as nodes and channels, to send them between Spark processes.
 
-A value is encoded as a *term*: nested tuples in the format of `nodes/objects/forms.py`. To *thaw* a
-term is to rebuild the value. Processes compare values by their bytes, so two rules must hold:
+A value is encoded as a term. To *thaw* a term is to rebuild the value. Processes compare values by
+their bytes, so two rules must hold:
 
 * Values that count as the same state get the same bytes. The usual encoder, `freeze`, cannot
   provide that: it records shared references, the order of attributes and cached properties. So here

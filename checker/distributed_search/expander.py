@@ -2,8 +2,8 @@
 
 The compiled engine (`checker/engines/compiled/`) does the work, in native functions (*kernels*).
 Each successor is then sent to the Spark partition that owns it, since only that partition knows
-whether it is new. To send less, a task caches the fingerprints (hashes) of the states that it has
-sent. The cache may forget an entry, which only costs a duplicate.
+whether it is new. To send less, a task caches the fingerprints of the states that it has sent. The
+cache may forget an entry, which only costs a duplicate.
 
 The model and the memoized results of steps are kept between tasks.
 """

@@ -1,7 +1,6 @@
 """Read and write the files in which a search on Spark keeps its states between jobs.
 
-The search is breadth-first. Each state belongs to one partition, and is identified by its
-*fingerprint*, a 64-bit hash. The data files are Parquet, with checksums:
+The data files are Parquet, with checksums:
 
     checkpoint.json               the manifest, which lists the valid files; written last
     frontier/00012-003-*.parquet  the states of depth 12 in partition 3, in order of discovery

@@ -4,7 +4,7 @@ The search already keeps a frozen copy of each mutable object, made of nested tu
 object's *form*, is sent as it is. The receiver rebuilds the object from it, and verifies the result
 against a hash (*digest*).
 
-Immutable values are left to `codec.py`, which encodes them as tuples called *terms*.
+Immutable values are left to `codec.py`, which encodes them as terms.
 """
 
 from __future__ import annotations

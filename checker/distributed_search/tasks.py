@@ -1,7 +1,7 @@
 """The tasks that Spark executors run in a distributed breadth-first search of a model's states.
 
-* `expand` computes the successors of one partition's newest states (its *frontier*). It sends each
-  to the partition that owns the successor's *fingerprint*, a 64-bit hash.
+* `expand` computes the successors of one partition's frontier. It sends each successor to the
+  partition that owns its fingerprint.
 * `merge` drops the successors that were visited before, and writes the others as the next frontier.
 * `scan` finds the edges that may lie on a cycle, after the search.
 

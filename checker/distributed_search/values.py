@@ -1,8 +1,6 @@
 """Number the values that occur in states, consistently across the processes of a Spark search.
 
-A state has one value in each *slot*, such as a node or a channel, and is stored as a vector of IDs.
-Each process has its own *local IDs*. The driver also assigns *shared IDs*, which number each slot's
-values in order of arrival.
+The shared IDs number each slot's values in order of arrival.
 
 A value gets its shared ID only after the search level that finds it, so tasks never wait for each
 other. Until then, each block of states that uses the value carries its bytes.

@@ -1,15 +1,23 @@
-"""Run many independent jobs (a *sweep*), on Spark or locally, and store a Parquet row for each.
+"""Runs the jobs of a sweep, on Spark or locally, and stores a Parquet row for each.
 
-For example, the random run with seed 7 takes this path:
+    plans/     options → jobs, and one job → one row
+    runners/   jobs → tasks → waves, on Spark or in local processes
+    stores/    rows → files, and files → rows
+    report/    rows → totals → summaries → words
 
-1. `plans/hunts/plan.py` puts the seed into a `Batch` of jobs (`jobs.py`).
-2. `runners/pipeline.py` skips the seed if it has a row. Otherwise `runners/tasks.py` puts it into a
-   task, which `runners/spark_runner.py` submits.
-3. On the executor, `plans/hunts/worker.py` runs the seed, and returns a `JobRow` (`schema.py`).
-4. `stores/` keeps the task's rows as one Parquet file. Rows are the only record of progress, so a
-   killed driver loses nothing.
-5. If the run has failed, the plan may add a second job, which shrinks the failure.
-6. `report/verdict.py` says whether the rows pass, and `report/summary.py` summarizes them.
+Imports go from `report/` to `plans/`, `runners/`, `stores/` and the files beside this one. Rows are
+the only record of progress, so a killed driver loses no finished task. docs/internals/one-seed.md
+follows one seed through the four folders. They share these words:
 
-Imports go from `report/` to `plans/`, `runners/`, `stores/` and the files beside this one.
+* A *configuration* is one combination of the swept settings. A row's `number` identifies it.
+* A *job* is one independent check, random run or shrinking, and adds one row. A retry adds another
+  row. One of them counts, and the others are *superseded*.
+* An *exploration* is the exhaustive check of a configuration.
+* A *finding* is a failed run, shrunk to a small counterexample.
+* A *base* is the protocol that a variant or mutant changes.
+* A *workload* is the sizes of random runs, and their kinds of move. A *cell* is one protocol or
+  model, with its settings, under one workload and at one rate of loss.
+* A *wave* is a few tasks that the driver submits as one Spark job. A task runs several of our jobs.
+* A *span* is adjacent rows with consecutive seeds.
+* The *manifest*, `sweep.json`, records what the rows depend on.
 """

@@ -1,7 +1,6 @@
 """Define the independent jobs that a sweep runs, locally or on Spark.
 
-A job function turns each `Job` into a *row* of results. A *configuration* is one combination of the
-swept settings.
+A job function turns each `Job` into a row of results.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """Tracks which jobs of a sweep have stored results, without keeping an entry for each seed.
 
-A job is an exhaustive check (an *exploration*), or a random search with one seed. Seeds run in
-order, so a result file is described by a few *spans*: adjacent rows with consecutive seeds. The
-spans show which jobs remain, and which rows a retry has superseded. In a large sweep, Spark reads
-the rows and sends only the spans to the driver.
+Seeds run in order, so a result file is described by a few spans. The spans show which jobs remain,
+and which rows a retry has superseded. In a large sweep, Spark reads the rows and sends only the
+spans to the driver.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Plan the jobs that check a user's model on all small graphs.
 
-There is one job for each graph size (*scope*), set of parameters and preset of link assumptions
-(*world*).
+There is one job for each scope, set of parameters and world.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Plans a sweep (a set of independent checks) of models that users write in Python.
+"""Plans a sweep of models that users write in Python.
 
-There is one job for each model, *combination* of parameter values and *world* ("real" or "ideal"
-links).
+There is one job for each model, combination of parameter values and world.
 """
 
 from __future__ import annotations

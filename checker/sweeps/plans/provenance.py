@@ -1,11 +1,11 @@
-"""Verifies that the result rows in a folder belong to the sweep (set of jobs) stored there.
+"""Verifies that the result rows in a folder belong to the sweep stored there.
 
 A restored cache or a careless copy can bring in another sweep's passing rows. So each row has a
-*key*, a hash of its job's inputs. The folder's manifest (its file of settings) lists the expected
-keys. A seed's key is derived from its configuration's key.
+*key*, a hash of its job's inputs. The folder's manifest lists the expected keys. A seed's key is
+derived from its configuration's key.
 
-Hashing millions of seeds would be slow. So in a *span* (adjacent rows with consecutive seeds), only
-the first and last rows are tested. That suffices, since rows are copied as whole files.
+Hashing millions of seeds would be slow. So in a span, only the first and last rows are tested. That
+suffices, since rows are copied as whole files.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Builds the final output of a sweep of checks: each configuration's JSON result, and the totals.
 
-A configuration has one exhaustive check (its *exploration*), and a random search for each seed. A
-small sweep lists every random search. That would take gigabytes in a large sweep, which counts them
-and lists only the *notable* ones: first errors and shortest traces, for example. The folders
-`jobs/` and `violations/` are complete either way.
+A configuration has one exploration, and a random search for each seed. A small sweep lists every
+random search. That would take gigabytes in a large sweep, which counts them and lists only the
+*notable* ones: first errors and shortest traces, for example. The folders `jobs/` and `violations/`
+are complete either way.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Plans and runs the jobs that check a protocol on all small networks.
 
-A *scope* is all networks of one size. Each job searches one scope with one choice of settings, and
-returns a table row. Unlike in the `check` command, a failure in one scope does not shorten the
-search of the next. So a row does not depend on where or in what order its job ran.
+Each job searches one scope with one choice of settings, and returns a table row. Unlike in the
+`check` command, a failure in one scope does not shorten the search of the next. So a row does not
+depend on where or in what order its job ran.
 """
 
 from __future__ import annotations

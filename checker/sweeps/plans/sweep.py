@@ -1,7 +1,7 @@
 """Runs a sweep, which checks many configurations and stores a result row for each job.
 
-First each configuration gets an exhaustive check, called its *exploration*. If that ends
-incomplete, as at the state limit, a random search follows for each seed.
+First each configuration gets an exploration. If that ends incomplete, as at the state limit, a
+random search follows for each seed.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""Summarizes the stored results of a sweep (many independent checks or random runs).
+"""Turns the stored rows of a sweep into its summary, its verdict and their words.
 
-Spark aggregates the rows, or Arrow does if Java is missing. SQLite then queries the aggregates.
+    engines/     rows → small tables, on Arrow or Spark; they know no kind of sweep
+    summaries/   tables → the figures and the verdict of each kind of sweep
+    wording/     figures → sentences and table cells; it makes no query
+
+Each folder imports only those above it in this list. Begin with `summary.py`, which calls all
+three. `migration.py` first converts the folder of an old release.
+
+A *tally* is a GROUP BY over the rows. A *cause* groups the findings that show the same fault. Its
+*blame* is "own" if only the variant fails, and "inherited" if the base fails too.
 """

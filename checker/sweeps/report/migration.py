@@ -1,4 +1,4 @@
-"""Opens a folder of stored check results (a *sweep*), even if an old release wrote it.
+"""Opens a sweep's folder, even if an old release wrote it.
 
 An old folder is converted to a temporary folder in the current format. There are two old formats:
 

@@ -1,7 +1,7 @@
 """Stores a sweep's result rows where only Spark can reach them: at a URI, or in Spark's cache.
 
-Rows arrive in *waves*: DataFrames that each run a few tasks. The stores use only the DataFrame API,
-because a Spark Connect client has no other access.
+Each wave is a DataFrame. The stores use only the DataFrame API, because a Spark Connect client has
+no other access.
 """
 
 from __future__ import annotations

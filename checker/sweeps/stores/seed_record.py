@@ -1,4 +1,4 @@
-"""Records how many random runs a sweep (a batch of runs) plans, in its manifest `sweep.json`.
+"""Records how many random runs a sweep plans, in its manifest `sweep.json`.
 
 If fewer runs are stored than were planned, the sweep has not finished.
 

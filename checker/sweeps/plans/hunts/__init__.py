@@ -1,1 +1,1 @@
-"""Plan and run sweeps of random runs (*hunts*), in which each seed draws its own network."""
+"""Plan and run hunts and measurements of delivery, with one job for each seed."""

@@ -1,7 +1,6 @@
 """Plans a sweep that checks many TOML scenarios, with one job for each combination of settings.
 
-The settings are the protocol, the assumptions about links, and the *readings*: choices of how to
-read an ambiguous passage in the protocol's paper.
+The settings are the protocol, the assumptions about links, and the readings of the papers.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Aggregates a sweep's result rows for its report, with Arrow, so that no Java is needed.
 
-Each row is a job: an exhaustive check, or a random search with a seed. A *tally* is a GROUP BY over
-the rows. The report gets the tallies and a few single rows.
+The report gets the tallies and a few single rows.
 """
 
 from __future__ import annotations

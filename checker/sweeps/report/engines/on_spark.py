@@ -1,7 +1,6 @@
 """Aggregates a sweep's result rows for its report, on Spark.
 
-Each row is a job: an exhaustive check, or a random search with a seed. Only *tallies* (GROUP BY
-results) and a few single rows reach the driver.
+Only tallies and a few single rows reach the driver.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Defines the small tables into which a sweep's rows are aggregated for its report.
 
 A million seeds have some ten million verdicts, but few distinct ones. So a `Reader` first builds
-*tallies*: equal rows are merged into one, with their count in "jobs" and their lowest "seed". The
+tallies: equal rows are merged into one, with their count in "jobs" and their lowest "seed". The
 merging may be partial, so a query must still add up rows with equal keys. The other tables are:
 
     jobs           the jobs without a seed, the slowest with one, and the first with errors

@@ -1,7 +1,5 @@
 """Computes delivery rates, with confidence intervals, from the stored rows of many random runs.
 
-A *cell* is one configuration, which has one workload, at one loss rate.
-
 The intervals treat each run, not each event, as a sample. Events are not independent, since one
 lost route loses many. The runs' counts are kept in a histogram, whose size does not grow with the
 number of runs.

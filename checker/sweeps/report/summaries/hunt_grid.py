@@ -1,8 +1,7 @@
 """Merges the cells of a hunt's *grid*, so that its report says each thing once.
 
-A hunt is a grid if it varies the workload: the sizes of its runs, or their kinds of move. A *cell*
-is one protocol, with its settings, under one workload. Only the table of `hunt_rates.py` and the
-JSON keep the cells apart.
+A hunt is a grid if it varies the workload. Only the table of `wording/hunt_rates.py` and the JSON
+keep the cells apart.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Builds the report of a hunt (many random runs, one for each seed) from its stored rows.
+"""Builds the summary of a hunt from its stored rows.
 
 The report counts all seeds, by network size and by failure. Only a few failing seeds are shrunk to
-small counterexamples, called *findings*, and only those are grouped by *cause*. The report must
-keep counts and causes apart, since the seeds that were not shrunk may have other causes.
+findings, and only those are grouped by cause. The report must keep counts and causes apart, since
+the seeds that were not shrunk may have other causes.
 """
 
 from __future__ import annotations

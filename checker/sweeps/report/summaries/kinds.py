@@ -1,4 +1,4 @@
-"""Defines a summary class for each kind of sweep (a set of stored checks or random runs).
+"""Defines a summary class for each kind of sweep.
 
 A summary is a dictionary whose keys are public: `report --json` prints it, and the Python API
 returns it for a measurement. Our code reads the keys as attributes, so that mypy checks them. A

@@ -1,7 +1,7 @@
 """The SQL queries that summarize a sweep's stored results for its report.
 
-`tables.py` describes their input. A configuration (`number`) has an exhaustive check, called its
-*exploration*, and random searches. A hunt has random runs instead, and *findings*: shrunk failures.
+`layouts.py` and `engines/tables.py` describe their input. A configuration has an exploration and
+random searches. In a hunt it has random runs and findings instead.
 
 Each query has a total order and sums only integers, so Spark and Arrow lead to the same result.
 """

@@ -1,4 +1,4 @@
-"""Compares the failure rates of a modified protocol (a *variant*) and its unchanged *base*.
+"""Computes failure rates with their intervals, and compares the rates of a variant and its base.
 
 The rates come from random runs. Only totals are compared, since one seed gives the two protocols
 different runs. A difference counts if its 95% confidence interval excludes zero. That test is

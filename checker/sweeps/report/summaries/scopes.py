@@ -1,8 +1,7 @@
-"""Summarizes and words the stored results of checking a protocol on all small networks.
+"""Summarizes the stored results of a sweep of scopes.
 
-A *scope* is all networks of one size. There is just one row for each scope and configuration, so
-all rows are read into memory. A scope that the manifest plans but that has no row is listed as not
-run, and no verdict covers it.
+There is just one row for each scope and configuration, so all rows are read into memory. A scope
+that the manifest plans but that has no row is listed as not run, and no verdict covers it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Finds the code in a user's modified protocol (a *variant*) that no check of a sweep has run."""
+"""Finds the code in a user's variant that no check of a sweep has run."""
 
 from __future__ import annotations
 

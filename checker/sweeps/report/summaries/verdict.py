@@ -1,4 +1,4 @@
-"""Decides whether a sweep (checks of many configurations) passes, from its stored results.
+"""Decides whether a sweep passes, from its stored results.
 
 A `Gate` holds the user's pass criteria: whether warnings fail the sweep (strict mode), and which
 warnings are accepted. The stored results do not depend on these criteria. So a later `report` or

@@ -1,7 +1,7 @@
 """Formats measured delivery rates as tables and a closing summary, for terminals and HTML pages.
 
-A *cell* is the result of one protocol and radio at one workload and loss rate. Its *curve* has all
-workloads and loss rates. A *model* is a user's own protocol, as opposed to one from the papers.
+A *curve* is the cells of one protocol and radio, at all workloads and loss rates. It measures
+either a protocol of the papers or a user's model.
 """
 
 from __future__ import annotations

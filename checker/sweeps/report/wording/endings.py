@@ -1,7 +1,6 @@
-"""Builds the *closing block* of a sweep: the last lines of output, which say PASSED or FAILED.
+"""Builds the closing block of a sweep: the last lines of output, which say PASSED or FAILED.
 
-A sweep is many checks or random runs (a *hunt*) with stored results. The commands `sweep` and
-`report` and the Python API all show this block.
+The commands `sweep` and `report` and the Python API all show this block.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Words the final verdict of a stored hunt (many random runs, one for each seed).
+"""Words the final verdict of a stored hunt.
 
-`sweep_ending` adds the lines that all sweeps share. A *cause* groups failed runs that shrink to the
-same fault. A *variant* is a user's modification of a *base* protocol.
+`sweep_ending` adds the lines that all sweeps share.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
-"""Turns the summary of a hunt (many random runs, one for each seed) into sentences and tables.
+"""Turns the summary of a hunt into sentences and tables.
 
-The terminal report, the charts and the HTML page share them. A few failed runs are *shrunk* to
-small examples, which are grouped by *cause*. A *variant* is a user's modification of a *base*
-protocol. A cause's *blame* is "own" if only the variant fails, and "inherited" if the base fails
-too. A property that the user added has the blame "own", but its violation is no regression.
+A property that the user added has the blame "own", but its violation is no regression.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Tabulates the share of failing runs in each cell of a hunt that varies its workload.
 
-A *workload* is the sizes of the random runs and their kinds of move. The terminal, the page and
-the figures share the table.
+The terminal, the page and the figures share the table.
 """
 
 from __future__ import annotations

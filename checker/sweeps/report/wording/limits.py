@@ -1,6 +1,6 @@
 """Words the bounds and assumptions that limit a sweep's verdict, for the end of its report.
 
-A sweep checks many configurations. Each line is a `Fact`: a label and a text.
+Each line is a `Fact`: a label and a text.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Turns the summary of a sweep (checks of many configurations) into sentences and table cells.
+"""Turns the summary of a sweep of checks into sentences and table cells.
 
-The terminal report, the charts and the HTML page share them. A configuration is violated if any of
-its jobs found a violation. It holds only if its exhaustive check says so. Otherwise it is
-undecided, or an error. A *combination* is one set of parameter values for a user's Python network.
+A configuration is violated if any of its jobs found a violation. It holds only if its exhaustive
+check says so. Otherwise it is undecided, or an error. A *combination* is one set of parameter
+values for a user's network.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Formats each property's probability of being violated under random message loss.
 
-The input has a stored row for each configuration and loss rate. The terminal report and the HTML
-page share these sentences and tables.
+The input has a stored row for each configuration and loss rate.
 """
 
 from __future__ import annotations

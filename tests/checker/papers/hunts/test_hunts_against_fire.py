@@ -26,7 +26,7 @@ from support.tables import sample
 SEEDS = range(2)
 OTHER_MOVES = 25
 WALK_LENGTH = 80
-MISDIRECTING = "tr19-1-l15-wrong-interface"  # it sends to publishers, which ends a whole hunt
+MISDIRECTING = "tr19-1-l15-wrong-interface"  # it sends to publishers
 LAYERS = [{}, {"acknowledged-links": "on"}, {"custody": "on"}]
 
 
@@ -61,11 +61,6 @@ class Comparison:
     def attempt(self, step):
         """Offer the step to both, and return whether they took it."""
         after = self.successor(step)
-        if isinstance(after, ModelError):  # such as a mutant's message to a publisher
-            with pytest.raises(type(after)):
-                self.network.take(step)
-            self.network.is_over = True
-            return False
         is_enabled = not isinstance(after, Disabled)
         assert self.network.take(step) == is_enabled, (step, after)
         if isinstance(after, Exception):
@@ -196,7 +191,7 @@ def mutants_by_failure():
     """Both sides call the same handlers, so one mutant serves for all that fail in its way."""
     first = {}
     for name, mutant in MUTANTS.items():
-        if (kill := mutant.killed_by) and name != MISDIRECTING:
+        if kill := mutant.killed_by:
             first.setdefault((kill.protocol, kill.readings, kill.world, kill.property), name)
     return first
 
@@ -215,7 +210,7 @@ def test_each_kind_of_mutant_agrees(name):
     )
 
 
-def test_both_refuse_a_message_to_a_publisher():
+def test_both_fail_at_a_message_to_a_publisher():
     hunter = Hunter(make_hunt(brokers=range(1, 2), mutant=MISDIRECTING))
     setup = Setup({"b1": None}, {"s1": Placement("b1", ("f1",))}, {"p1": "b1"})
     publish = "publish", "p1", "e1"
@@ -224,4 +219,5 @@ def test_both_refuse_a_message_to_a_publisher():
     both.start(hunter.start(setup))
     assert both.attempt(publish)
     assert isinstance(both.successor(deliver), ModelError)
-    assert not both.attempt(deliver)
+    assert both.attempt(deliver)
+    assert [*both.network.failures] == [NO_EXCEPTION]

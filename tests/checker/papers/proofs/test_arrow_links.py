@@ -197,7 +197,7 @@ def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invaria
         list(arrow_links.STRENGTHENING),
     )
     steps = proved["unbounded"]["single_steps"]
-    assert (steps["passed"], steps["paths"]) == (True, 79_524)
+    assert (steps["passed"], steps["paths"]) == (True, 126_698)
     assert (skipped["verdict"], skipped["why"]) == (
         "not-applicable",
         "it is an invariant of mft-pubsub-r, not of mft-pubsub",

@@ -6,14 +6,10 @@ A setting may be infinite or have tuples as keys, and JSON allows neither.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.model.compiler.budget import key_label
 from roamcheck.model.network import ALL
-
-if TYPE_CHECKING:
-    pass
-
 
 LOG_MANIFEST = "network.json"
 

@@ -3,6 +3,7 @@ site_name: roamcheck
 docs_dir: build/pages
 site_dir: build/site
 theme: { name: readthedocs, highlightjs: false }
+hooks: [docs/api_signatures.py]
 plugins:
   - search
   - mkdocstrings: # fills docs/reference/api.md. It only reads the source, so nothing is compiled.

@@ -1,8 +1,10 @@
 """Makes the signatures in the API reference those that a user calls.
 
 mkdocstrings reads the source with Griffe, which derives a constructor only for a `dataclass`.
+This file is both an extension of Griffe and a hook of MkDocs.
 """
 
+import re
 from typing import Any
 
 import griffe
@@ -10,6 +12,12 @@ import griffe
 AS_DATACLASS = griffe.Decorator(
     griffe.ExprName("dataclasses.dataclass"), lineno=None, endlineno=None
 )
+PLAIN_SIGNATURES = re.compile(r"<!-- generated: signatures-.*?<!-- end -->", re.DOTALL)
+
+
+def on_page_markdown(markdown: str, **_: Any) -> str:
+    """Leave out the signatures that are written for a clone, since mkdocstrings shows its own."""
+    return PLAIN_SIGNATURES.sub("", markdown)
 
 
 class Signatures(griffe.Extension):

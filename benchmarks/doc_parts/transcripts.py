@@ -14,6 +14,8 @@ from support.commands import roamcheck
 
 from .tables import ROOT
 
+TABLED_FUNCTIONS = ("check", "hunt", "search", "sweep")  # keywords.md has their keywords
+
 
 def run(*arguments: str, cwd: str = ".") -> str:
     """Run roamcheck and return its standard output. Exit if there is none."""
@@ -43,7 +45,7 @@ def transcript(program: str, *arguments: str) -> str:
 def keyword_table() -> str:
     """Return a row for each keyword, or several if the functions describe it differently."""
     functions: dict[tuple[str, str], list[str]] = {}
-    for verb in ("check", "hunt", "search", "sweep"):
+    for verb in TABLED_FUNCTIONS:
         for described in Entry(verb, PYTHON).help().items():
             functions.setdefault(described, []).append(verb)
     by_name = sorted(functions.items(), key=lambda item: item[0][0])

@@ -11,6 +11,8 @@ from importlib.util import resolve_name
 from itertools import pairwise
 from pathlib import Path
 
+import update_docs
+
 import roamcheck
 from roamcheck import strategies
 from roamcheck.server import broker
@@ -129,3 +131,10 @@ def test_a_reader_of_the_markdown_finds_a_line_on_each_name():
     rows = set(re.findall(r"^\| `(\S+)` \| \S", PAGE, re.MULTILINE))
     without_row = [path for path in MEMBERS if not {path, path.rpartition(".")[2]} & rows]
     assert without_row == ["roamcheck.nodes.interface"]  # a sentence introduces it
+
+
+def test_a_reader_of_the_markdown_finds_the_current_signatures():
+    assert update_docs.regenerate(PAGE) == PAGE, "run: python benchmarks/update_docs.py"
+    functions = {"check", "hunt", "sweep", "compare", "replay", "roamcheck"}
+    assertions = {"holds", "violated", "proved", "no_regressions", "counts", "runs", "is_a_run"}
+    assert functions | assertions <= {*re.findall(r"^(?: +\.)?(\w+)\(", PAGE, re.MULTILINE)}

@@ -27,8 +27,8 @@ from . import oracle
 from .networks import MOVES, PROBES, REPAIRED, TOPICS, examples, first_state, layouts, steps
 
 SEEDS = st.integers(0, 99)
-# Each of these mutants restores a bug that the repair once had.
-OLD_BUGS = ["mftr-3-l39-no-other-filters", "clients-on-filters-no-filters-version"]
+# Each of these mutants lacks one of the repair's two rules for filters across a merge.
+MERGE_BUGS = ["mftr-3-l39-no-other-filters", "clients-on-filters-no-filters-version"]
 
 
 def choices(run, kind):
@@ -149,7 +149,7 @@ def test_the_repair_survives_long_runs(is_lossy):
     run_state_machine_as_test(lambda: Roaming(is_lossy), settings=settings)
 
 
-@pytest.mark.parametrize("mutant", OLD_BUGS)
+@pytest.mark.parametrize("mutant", MERGE_BUGS)
 def test_the_machine_fails_if_a_merge_can_erase_a_filter(mutant):
     settings = examples(50, stateful_step_count=10, phases=[Phase.generate])
     with pytest.raises(AssertionError, match="lost event"):
@@ -196,7 +196,7 @@ NEVER_FORGETS = variant("mft-pubsub-r", replace={events.matched: matched_by_old_
 @pytest.mark.parametrize(
     ("fault", "options"),
     [
-        ("lost event", {"protocol": "mft-pubsub-r", "mutant": OLD_BUGS[1]}),
+        ("lost event", {"protocol": "mft-pubsub-r", "mutant": MERGE_BUGS[1]}),
         ("unwanted event", {"protocol": NEVER_FORGETS}),
     ],
 )

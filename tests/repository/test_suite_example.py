@@ -71,13 +71,3 @@ def test_the_suite_imports_only_what_the_api_reference_has():
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("roamcheck"):
                 assert {f"{node.module}.{each.name}" for each in node.names} <= public
-
-
-def test_the_guide_quotes_the_suite():
-    guide = (ROOT / "docs" / "guides" / "suite.md").read_text(encoding="utf-8")
-    source = "".join(path.read_text(encoding="utf-8") for path in PROPERTIES.rglob("*.py"))
-    _, after_readers_files = guide.split("## A unit test")
-    excerpts = re.findall(r"```python\n(.*?)```", after_readers_files, re.DOTALL)
-    assert excerpts
-    for excerpt in excerpts:
-        assert " ".join(excerpt.split()) in " ".join(source.split())

@@ -196,6 +196,8 @@ def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invaria
         "proved",
         list(arrow_links.STRENGTHENING),
     )
+    exercised = proved["unbounded"]["refinement"]["exercised"]
+    assert min(exercised["receive mig"], exercised["change filters"]) > 0  # released keys
     steps = proved["unbounded"]["single_steps"]
     assert (steps["passed"], steps["paths"]) == (True, 126_698)
     assert (skipped["verdict"], skipped["why"]) == (

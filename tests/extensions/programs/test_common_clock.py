@@ -4,7 +4,6 @@ import json
 from pathlib import Path
 
 import pytest
-from tests.extensions.programs.models.common_clocks import Bell, Sleeper
 
 from roamcheck import Network, check, load, replay
 from roamcheck.checker.core.results.replay import Execution, build_trace, enabled_steps
@@ -14,6 +13,7 @@ from roamcheck.model.compiler.durations import WAIT
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.learned import COMMON_CLOCK, COMMON_TIME, Learned
 from support.tables import sample
+from tests.extensions.programs.models.common_clocks import Bell, Sleeper
 
 MODELS = Path(__file__).parent / "models"
 

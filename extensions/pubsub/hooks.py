@@ -85,18 +85,23 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
 
     @override
     def unused_params(self, arguments: Mapping[str, object]) -> Iterable[CodedWarning]:
-        """Warn if the user has set `brokers`, but the graph has a different number of brokers.
-
-        Only a value that equals the default gets here. Any other has already raised UsageError.
-        """
+        """Warn of `brokers` beside a graph of another size, and of readings that have no effect."""
+        # Only a value that equals the default gets here. Any other has already raised UsageError.
         if self.unused_brokers is not None and arguments.get("brokers") == self.unused_brokers:
             yield CodedWarning(Code.UNUSED_SETTING, UNUSED_BROKERS, "brokers")
+        for name in sorted({k for kind in self.participants() for k in kind._unused_readings()}):
+            text = f"{name} affects only scenarios, not a pubsub model; leave it out"
+            yield CodedWarning(Code.UNUSED_SETTING, text, name)
 
     @override
     def own_guards(self) -> list[FunctionGuards]:
-        kinds = (kind_of(node) for nodes in self.initial_nodes() for node in nodes.values())
-        ours = (kind for kind in kinds if issubclass(kind, Participant))
+        ours = self.participants()
         return [*dict.fromkeys(guards for kind in ours for guards in kind._variant_guards())]
+
+    def participants(self) -> Iterable[type[Participant]]:
+        """Return the class of each broker and subscriber."""
+        kinds = (kind_of(node) for nodes in self.initial_nodes() for node in nodes.values())
+        return (kind for kind in kinds if issubclass(kind, Participant))
 
     def former_keywords(self) -> Iterable[dict[str, Any]]:
         """Yield the `Network` keywords that put each earlier release's judge in `nodes`.

@@ -67,6 +67,11 @@ class Participant(Node):
         """
         return ()
 
+    @classmethod
+    def _unused_readings(cls) -> Iterable[str]:
+        """Return the readings that the user has changed, but that affect only scenarios."""
+        return ()
+
     def send(self, to: str | None, message: Any, *, connection: int | None = None) -> None:
         if to is None:
             raise ModelError(

@@ -5,7 +5,7 @@ They can then be checked like a user's protocol. Their handlers run unchanged.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 PUBLISHER = PublisherId("publisher")
 READING_KEYWORDS = tuple(reading.name.replace("-", "_") for reading in ALL_READINGS)
+# These readings restrict the environment of scenarios. A `pubsub` model has its own.
+SCENARIO_READINGS = "merges", "losses_left"
 
 
 class Matching(dict[EventId, frozenset[FilterId]]):
@@ -112,6 +114,11 @@ class PaperNode(Participant):
     @classmethod
     def _variant_guards(cls) -> tuple[FunctionGuards, ...]:
         return cls.family.guards
+
+    @classmethod
+    def _unused_readings(cls) -> Iterable[str]:
+        readings = cls.family.rules.readings
+        return (k for k in SCENARIO_READINGS if getattr(readings, k) != getattr(PRINTED, k))
 
 
 class PaperBroker(PaperNode, Broker):

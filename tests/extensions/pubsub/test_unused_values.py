@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import hunt, load, pubsub
+from roamcheck import check, hunt, load, pubsub
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.scopes.networks.system import load_graph_scopes
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
@@ -58,3 +58,17 @@ def test_a_sweep_stores_the_bounds():
     text = "; ".join(stated_phrases(system.describe()))
     assert "5 moves" in text
     assert "7 events" in text
+
+
+@pytest.mark.parametrize(
+    ("reading", "value", "is_unused"),
+    [
+        ("merges", "at-once", True),
+        ("losses_left", "not-spent", True),
+        ("merges", "wait", False),
+        ("mig_stop", "routing-table", False),
+    ],
+)
+def test_a_reading_of_scenarios_is_warned_of(reading, value, is_unused):
+    result = check(pubsub.bundled("mft-pubsub", moves=0, events=1, **{reading: value}))
+    assert (f"unused-setting:{reading}" in [each.label for each in result.notices]) == is_unused

@@ -165,7 +165,7 @@ def plan_scopes(
                 "base": system.config.protocol,
                 "properties": list(system.config.properties),
                 "bounds": system.stored_heading()[1:],  # without its name
-                "facts": fact_pairs(system.stored_heading()[1:]),
+                "facts": fact_pairs(system.heading()[1:]),
             }
             for row, (key, system) in zip(names, systems.items(), strict=True)
         ],

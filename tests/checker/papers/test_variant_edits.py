@@ -10,6 +10,7 @@ from roamcheck.checker.papers.variants.starter import starter
 from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.spec.algorithms import alg6_bmig
 from roamcheck.spec.protocols import ALGORITHMS
+from support.commands import roamcheck
 
 TEST = "return h <= i.stamp(s).h"
 
@@ -65,3 +66,12 @@ def test_only_the_shown_heading_omits_the_copies(tmp_path):
     system = check("subscribe-then-unsubscribe", protocol=protocol).system
     assert "(mft-pubsub with is_closer (mine.py:" in " ".join(system.heading())
     assert "(mft-pubsub with is_closer, on_bmig replaced)" in " ".join(system.stored_heading())
+
+
+def test_a_sweep_of_scopes_omits_the_copies(tmp_path):
+    (tmp_path / "mine.py").write_text(starter("alg6_bmig").replace(TEST, "return True"), "utf-8")
+    words = "--brokers=1", "--concurrent-moves=1", "--protocol", tmp_path / "mine.py"
+    done = roamcheck("sweep", *words, "--master=none", "--out", tmp_path / "d")
+    for text in done.stdout, roamcheck("report", tmp_path / "d").stdout:
+        assert "is_closer (mine.py:" in text
+        assert "on_bmig replaced" not in text

@@ -49,14 +49,15 @@ def planned_seeds(manifest: Mapping[str, Any]) -> int | None:
     return seeds if isinstance(seeds, int) else None
 
 
-def stopped_note(manifest: Mapping[str, Any], runs: int, configurations: int) -> str:
+def stopped_note(manifest: Mapping[str, Any], runs: int, stored: int, configurations: int) -> str:
     """Return a note if `--seconds` ended the sweep before all requested runs, or else "".
 
     The time limit lowers the manifest's `seeds`, but `seed_stop` still shows what was requested.
+    `stored` also counts the seeds that ended in an error: they had their time, but are no runs.
     """
     seeds = (manifest.get("planned") or {}).get("seed_stop", 0) - manifest["asked"].get("seed", 0)
     requested = seeds * configurations
-    if seeds <= (planned_seeds(manifest) or seeds) or runs >= requested:
+    if seeds <= (planned_seeds(manifest) or seeds) or stored >= requested:
         return ""
     if seeds == MAX_SEEDS:  # the default under `--seconds`, so probably not the user's choice
         return f"the time was up after {runs:,} of at most {requested:,} runs"

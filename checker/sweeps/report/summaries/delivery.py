@@ -185,7 +185,7 @@ def summarize_delivery(store: Store, asked: Mapping[str, Any]) -> DeliverySummar
         errors=errors,
         failed_runs=failed_runs,
         missing_seeds=missing,
-        stopped=stopped_note(manifest, counts.outcomes.total(), len(names)),
+        stopped=stopped_note(manifest, counts.runs(), counts.outcomes.total(), len(names)),
         **warnings_json([*dict.fromkeys(coded)]),
         exit_code=int(worst([ExitCode.HOLDS, *(ExitCode(code) for _, code in counts.errors)])),
     )

@@ -8,10 +8,12 @@ import pytest
 from roamcheck import IN_RANGE, Network, Node
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
 from roamcheck.checker.sweeps.plans.hunts import plan, results
+from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts
 from roamcheck.checker.sweeps.runners import isolation, pipeline, tasks
 from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.parquet import to_table
+from roamcheck.checker.verdicts.gate import Gate
 from support.commands import roamcheck
 
 HUNT = (f"{__file__}:model", "--nodes=2", "--strategy=random")
@@ -185,6 +187,24 @@ def test_a_stopped_sweep_counts_the_requested_seeds(tmp_path, time_for, words, r
     assert done.returncode == code
     assert says in done.stdout
     assert says in roamcheck("report", tmp_path).stdout
+
+
+def test_a_seed_with_an_error_is_no_run_of_a_stopped_sweep(tmp_path, time_for, monkeypatch):
+    add = tasks.RowBuffer.add
+
+    def failing(buffer, row):
+        add(
+            buffer,
+            row | {"outcome": "error", "error": "lost", "exit_code": 2}
+            if row["seed"] == 2
+            else row,
+        )
+
+    monkeypatch.setattr(tasks.RowBuffer, "add", failing)
+    time_for(3)
+    roamcheck("sweep", *HUNT, "--seeds=1000", "--seconds=3000", "--master=none", "--out", tmp_path)
+    stopped = judge_hunts(LocalStore(tmp_path), Gate()).stopped
+    assert stopped.endswith("2 of the 1,000 requested runs; resume the sweep for the other 998")
 
 
 def test_the_time_limit_ends_an_enumeration(tmp_path):

@@ -4,24 +4,21 @@
 scenarios are too small for a check to try it.
 """
 
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import replace
 from random import Random
 
 import pytest
 
-from roamcheck import load, variant
+from roamcheck import variant
 from roamcheck.checker.engines.compiled import engine
 from roamcheck.checker.papers.mutants import MUTANTS
-from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.spec import rest
-from roamcheck.spec.rest import REST_FIELDS, REST_PROPERTIES
-from roamcheck.spec.state import Subscriber
+from roamcheck.spec.rest import REST_PROPERTIES
 from support import cheats
 from support.cheats import REPAIR
+from support.rest_records import explore_twice
 
-MAX_STATES = 20_000
-RECORD = [name for name in REST_FIELDS if name.endswith("_since_rest")]
 FRAMED = {"reading": {"acknowledged-links": "on"}}
 DELIVERY_MUTANTS = [
     name
@@ -106,37 +103,6 @@ def random_scenario(seed, brokers, source=None, disturbances=1):
     }
 
 
-class Search:
-    """A search's verdicts, and the records of rests with which it reaches each quiescent state."""
-
-    def __init__(self, model, **options):
-        self.records = defaultdict(set)  # by the state without its record
-        every_slot = tuple(range(len(model.layout.slots)))
-        spy = Property("spy", PropertyKind.QUIESCENT, (Predicate(every_slot, self.note),))
-        model = replace(model, properties=(*model.properties, spy))
-        self.result = engine.explore(model, workers=1, **options)
-        self.verdicts = {name: type(v).__name__ for name, v in self.result.verdicts.items()}
-
-    def note(self, state):
-        subscribers = [value for value in state if isinstance(value, Subscriber)]
-        record = {(s.me, name, x) for s in subscribers for name in RECORD for x in getattr(s, name)}
-        blank = dict.fromkeys(RECORD, ())
-        bare = tuple(replace(v, **blank) if isinstance(v, Subscriber) else v for v in state)
-        self.records[bare].add(frozenset(record))
-
-
-def explore_twice(scenario, properties=tuple(REST_PROPERTIES), **options):
-    """Return the unreduced and the reduced search, or None if the first does not finish."""
-
-    def both(model):
-        full = Search(model, reduce=False, max_states=MAX_STATES)
-        return (full, Search(model, reduce=True)) if full.result.complete else None
-
-    # The repair's other invariants read several slots each, which leaves little to reduce.
-    system = load(scenario, **options)
-    return (system.select(properties) if properties else system).builder().with_model(both)
-
-
 def compare(cases):
     """Require equal verdicts and no smaller records. Count what the cases have shown.
 
@@ -153,9 +119,7 @@ def compare(cases):
         assert reduced.result.complete
         assert reduced.result.reductions
         assert reduced.verdicts == full.verdicts, f"verdicts differ: {case}"
-        for state, records in full.records.items():
-            for record in records:
-                assert any(record <= kept for kept in reduced.records[state]), f"lost: {case}"
+        assert reduced.covers(full), f"lost: {case}"
         seen["violated" if "Violated" in full.verdicts.values() else "holds"] += 1
         seen["halved"] += 2 * reduced.result.counts.states < full.result.counts.states
         seen["gained a rest"] += reduced.records != full.records

@@ -1,4 +1,4 @@
-"""List the codes of roamcheck's warnings, and say which warnings fail a run under `--strict`.
+"""List the codes of roamcheck's warnings. Each is a doubt, unless it is marked as a note.
 
 Users write these codes into their CI scripts, so none is ever renamed or removed. Warnings with the
 same remedy share a code. Each code has a heading in docs/reference/warnings.md.
@@ -13,16 +13,10 @@ from .support.quoting import printable
 
 
 class Effect(Enum):
-    """What a warning does in strict mode."""
+    """What a warning does to a pass."""
 
-    INFORMS = auto()  # fails nothing: it is about speed, a stated bound, or a failed result
-    # Fails only a hunt (runs on random networks). `check` still passes, as it always has.
-    FAILS_HUNTS = auto()
-    FAILS_SUBJECT = auto()  # fails only the property that the warning is about
-    FAILS = auto()  # a violation may have been missed, so nothing holds
-    # The wrong code may have been checked, so nothing passes, not even a goal that was reached.
-    FAILS_GOALS = auto()
-    BLOCKS = auto()  # fails, and `--accept` cannot override that
+    DOUBT = auto()  # the pass may be wrong, so the result is undecided unless the user accepts it
+    NOTE = auto()  # it cannot change a verdict
 
 
 class Code(StrEnum):
@@ -30,7 +24,7 @@ class Code(StrEnum):
 
     effect: Effect
 
-    def __new__(cls, name: str, effect: Effect = Effect.FAILS) -> Self:
+    def __new__(cls, name: str, effect: Effect = Effect.DOUBT) -> Self:
         code = str.__new__(cls, name)
         code._value_ = name
         code.effect = effect
@@ -39,104 +33,107 @@ class Code(StrEnum):
     __repr__ = str.__repr__
 
     # Nodes and their handlers
-    UNUSED_HANDLER = "unused-handler", Effect.FAILS
-    RESERVED_NAME = "reserved-name", Effect.FAILS_GOALS
-    DISCARDED_RESULT = "discarded-result", Effect.FAILS
-    MISPLACED_SETTING = "misplaced-setting", Effect.FAILS_GOALS
-    HIDDEN_PARAMETER = "hidden-parameter", Effect.FAILS
-    MISTYPED_PARAMETER = "mistyped-parameter", Effect.FAILS_GOALS
-    COPIED_VALUE = "copied-value", Effect.FAILS_GOALS
-    DICT_ORDER = "dict-order", Effect.INFORMS
+    UNUSED_HANDLER = "unused-handler"
+    RESERVED_NAME = "reserved-name"
+    DISCARDED_RESULT = "discarded-result"
+    MISPLACED_SETTING = "misplaced-setting"
+    HIDDEN_PARAMETER = "hidden-parameter"
+    MISTYPED_PARAMETER = "mistyped-parameter"
+    COPIED_VALUE = "copied-value"
+    DICT_ORDER = "dict-order", Effect.NOTE
 
     # Clocks, randomness and shared state
-    REAL_TIME = "real-time", Effect.FAILS_GOALS
-    SHARED_STATE = "shared-state", Effect.FAILS_GOALS
-    IMPORT_TIME_VALUE = "import-time-value", Effect.FAILS_GOALS
-    UNEXPLORED_RANDOM = "unexplored-random", Effect.FAILS_GOALS
-    UNSTABLE_HASH = "unstable-hash", Effect.FAILS
-    OBJECT_ADDRESS = "object-address", Effect.FAILS
-    PROCESS_STATE = "process-state", Effect.FAILS
-    NATIVE_CALL = "native-call", Effect.FAILS
-    NATIVE_SOCKET = "native-socket", Effect.FAILS
-    MISSING_SOURCE = "missing-source", Effect.FAILS
-    FINALIZER = "finalizer", Effect.FAILS
-    UNUSED_STUB = "unused-stub", Effect.FAILS
+    REAL_TIME = "real-time"
+    SHARED_STATE = "shared-state"
+    IMPORT_TIME_VALUE = "import-time-value"
+    UNEXPLORED_RANDOM = "unexplored-random"
+    UNSTABLE_HASH = "unstable-hash"
+    OBJECT_ADDRESS = "object-address"
+    PROCESS_STATE = "process-state"
+    NATIVE_CALL = "native-call"
+    NATIVE_SOCKET = "native-socket"
+    MISSING_SOURCE = "missing-source"
+    FINALIZER = "finalizer"
+    UNUSED_STUB = "unused-stub"
 
     # The order of sets
-    SET_ORDER = "set-order", Effect.FAILS
-    LIBRARY_SET_ORDER = "library-set-order", Effect.FAILS
-    SET_TYPE = "set-type", Effect.FAILS
+    SET_ORDER = "set-order"
+    LIBRARY_SET_ORDER = "library-set-order"
+    SET_TYPE = "set-type"
 
     # Properties
-    VACUOUS = "vacuous", Effect.FAILS_SUBJECT
-    UNMATCHED_PROPERTY = "unmatched-property", Effect.FAILS
-    BLIND_PROPERTY = "blind-property", Effect.FAILS_GOALS
-    PROPERTY_STATE = "property-state", Effect.FAILS_GOALS
-    PROPERTY_RESULT = "property-result", Effect.FAILS_GOALS
-    PROPERTY_PARAMETER = "property-parameter", Effect.FAILS
-    NO_HOP = "no-hop", Effect.FAILS_SUBJECT
-    EMPTY_HISTORY = "empty-history", Effect.FAILS
-    UNREQUESTED_PROPERTY = "unrequested-property", Effect.FAILS
-    UNSUPPORTED_PROPERTY = "unsupported-property", Effect.FAILS
-    FALSE_IN_CYCLE = "false-in-cycle", Effect.FAILS
-    EXCLUDED_RUN = "excluded-run", Effect.INFORMS
+    VACUOUS = "vacuous"
+    UNMATCHED_PROPERTY = "unmatched-property"
+    BLIND_PROPERTY = "blind-property"
+    PROPERTY_STATE = "property-state"
+    PROPERTY_RESULT = "property-result"
+    PROPERTY_PARAMETER = "property-parameter"
+    NO_HOP = "no-hop"
+    EMPTY_HISTORY = "empty-history"
+    UNREQUESTED_PROPERTY = "unrequested-property"
+    UNSUPPORTED_PROPERTY = "unsupported-property"
+    FALSE_IN_CYCLE = "false-in-cycle"
+    EXCLUDED_RUN = "excluded-run", Effect.NOTE
 
     # Links, moves and faults
-    UNUSED_MOVE = "unused-move", Effect.FAILS
-    UNUSED_SETTING = "unused-setting", Effect.FAILS
-    UNDRAWN_FAULT = "undrawn-fault", Effect.FAILS
-    TIGHT_BOUND = "tight-bound", Effect.FAILS
-    UNTRIED_TIMEOUT = "untried-timeout", Effect.FAILS
-    TRANSPORT = "transport", Effect.FAILS
-    DROPPED_DIAL = "dropped-dial", Effect.FAILS_HUNTS
-    START_ORDER = "start-order", Effect.FAILS
-    NEVER_RESTS = "never-rests", Effect.FAILS
-    NO_SYMMETRY = "no-symmetry", Effect.INFORMS
+    UNUSED_MOVE = "unused-move"
+    UNREACHED_MOVE = "unreached-move", Effect.NOTE
+    UNUSED_SETTING = "unused-setting"
+    UNDRAWN_FAULT = "undrawn-fault"
+    TIGHT_BOUND = "tight-bound"
+    UNTRIED_TIMEOUT = "untried-timeout"
+    TRANSPORT = "transport"
+    DROPPED_DIAL = "dropped-dial"
+    START_ORDER = "start-order"
+    NEVER_RESTS = "never-rests"
+    NO_SYMMETRY = "no-symmetry", Effect.NOTE
 
     # Programs
-    LOGGED_EXCEPTION = "logged-exception", Effect.FAILS
-    EARLY_EXIT = "early-exit", Effect.FAILS
-    SEND_BEFORE_SAVE = "send-before-save", Effect.FAILS
-    COARSE_CLOCK = "coarse-clock", Effect.FAILS
-    CLOCK_HORIZON = "clock-horizon", Effect.FAILS
-    DISTANT_TIMER = "distant-timer", Effect.FAILS
-    SHARED_LISTENER = "shared-listener", Effect.FAILS
-    TLS_UNWRAP = "tls-unwrap", Effect.FAILS
+    LOGGED_EXCEPTION = "logged-exception"
+    EARLY_EXIT = "early-exit"
+    SEND_BEFORE_SAVE = "send-before-save"
+    COARSE_CLOCK = "coarse-clock"
+    CLOCK_HORIZON = "clock-horizon"
+    DISTANT_TIMER = "distant-timer"
+    SHARED_LISTENER = "shared-listener"
+    TLS_UNWRAP = "tls-unwrap"
 
     # Scenarios and variants
-    UNUSED_ENTRY = "unused-entry", Effect.FAILS_HUNTS
-    LARGE_MODEL = "large-model", Effect.INFORMS
-    PATCHED_MODULE = "patched-module", Effect.FAILS
-    DROPPED_ROUTE = "dropped-route", Effect.FAILS
-    UNDELIVERABLE_MESSAGE = "undeliverable-message", Effect.FAILS
-    OTHER_PROTOCOL = "other-protocol", Effect.FAILS
-    UNPAIRED_RUN = "unpaired-run", Effect.INFORMS
+    UNUSED_ENTRY = "unused-entry"
+    UNMATCHED_EVENT = "unmatched-event", Effect.NOTE
+    LARGE_MODEL = "large-model", Effect.NOTE
+    PATCHED_MODULE = "patched-module"
+    DROPPED_ROUTE = "dropped-route"
+    UNDELIVERABLE_MESSAGE = "undeliverable-message"
+    OTHER_PROTOCOL = "other-protocol"
+    UNPAIRED_RUN = "unpaired-run", Effect.NOTE
 
     # Graphs
-    FIXED_GRAPH = "fixed-graph", Effect.FAILS
-    PARTIAL_GRAPH = "partial-graph", Effect.FAILS_HUNTS
-    SKIPPED_GRAPH = "skipped-graph", Effect.FAILS
-    DIRECTED_GRAPH = "directed-graph", Effect.FAILS_HUNTS
-    AMBIGUOUS_GRAPH = "ambiguous-graph", Effect.FAILS
-    SPANNING_TREE = "spanning-tree", Effect.FAILS
+    FIXED_GRAPH = "fixed-graph"
+    PARTIAL_GRAPH = "partial-graph"
+    FEWER_NODES = "fewer-nodes", Effect.NOTE
+    SKIPPED_GRAPH = "skipped-graph"
+    DIRECTED_GRAPH = "directed-graph"
+    AMBIGUOUS_GRAPH = "ambiguous-graph"
+    SPANNING_TREE = "spanning-tree"
 
     # Hunts, scopes and proofs
-    UNFINISHED_RUN = "unfinished-run", Effect.FAILS
-    NEVER_JUDGED = "never-judged", Effect.FAILS
-    UNUSED_FUNCTION = "unused-function", Effect.FAILS
-    IDLE_NETWORK = "idle-network", Effect.FAILS
-    TOO_FEW_STEPS = "too-few-steps", Effect.FAILS
-    UNSTABLE_PROPERTY = "unstable-property", Effect.FAILS
-    BEYOND_BOUND = "beyond-bound", Effect.FAILS
-    UNSAFE_REDUCTION = "unsafe-reduction", Effect.FAILS
-    RETAINED_EVENT = "retained-event", Effect.FAILS
-    MAY_RAISE = "may-raise", Effect.FAILS_SUBJECT
+    UNFINISHED_RUN = "unfinished-run"
+    NEVER_JUDGED = "never-judged"
+    UNUSED_FUNCTION = "unused-function"
+    IDLE_NETWORK = "idle-network"
+    TOO_FEW_STEPS = "too-few-steps"
+    UNSTABLE_PROPERTY = "unstable-property"
+    BEYOND_BOUND = "beyond-bound"
+    UNSAFE_REDUCTION = "unsafe-reduction"
+    RETAINED_EVENT = "retained-event"
+    MAY_RAISE = "may-raise"
 
     # Work that was not done
-    REPEATED_OPTION = "repeated-option", Effect.FAILS_GOALS
-    UNFINISHED_SEARCH = "unfinished-search", Effect.BLOCKS
-    FAILED_AUDIT = "failed-audit", Effect.BLOCKS
-    OLD_RESULT = "old-result", Effect.BLOCKS
+    REPEATED_OPTION = "repeated-option"  # only in stored sweeps
+    UNFINISHED_SEARCH = "unfinished-search"
+    FAILED_AUDIT = "failed-audit"
+    OLD_RESULT = "old-result"
 
 
 class CodedWarning(str):
@@ -165,14 +162,18 @@ class CodedWarning(str):
     def stored(cls, label: str | None, text: str) -> Self:
         """Rebuild a warning from its stored `label` and `text`.
 
-        If another release stored no label or an unknown one, the code is OLD_RESULT, which fails
-        strict mode, since the warning may be serious.
+        If another release stored no label or an unknown one, the code is OLD_RESULT, which
+        never passes, since the warning may be a doubt.
         """
         name, _, subject = (label or "").partition(":")
         try:
             return cls(Code(name), text, subject or None)
         except ValueError:
             return cls(Code.OLD_RESULT, text)
+
+    @property
+    def is_doubt(self) -> bool:
+        return self.code.effect is Effect.DOUBT
 
     @property
     def label(self) -> str:

@@ -1,24 +1,25 @@
-"""Decide which warnings fail a run under `--strict`. The user can excuse some with `--accept`.
+"""Decide whether a run passes: the one rule that commands, Python, pytest and reports all ask.
 
-The command line, the Python API, pytest and reports on stored results all ask `Gate`, so they give
-the same answer.
+A violation exits with 1. Unfinished work exits with 3, and so does a *doubt*, which is a warning
+that a pass may be wrong, unless the user accepts it. Other warnings are *notes*, and fail nothing.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from roamcheck.checker.support.facts import Fact, labelled
+from roamcheck.checker.support.facts import Fact
+from roamcheck.checker.support.options import require_choice
 from roamcheck.checker.support.text import shell_command, wrap_words
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.records import record
-from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .exit_code import ExitCode
 
-NOT_STRICT = "would fail --strict"
+NOT_STRICT = "would fail --strict"  # TRANSITIONAL
 OR_ACCEPT = "or accept"  # the label of the row that suggests `--accept`
 # The advice on how to get rid of a warning, by its code. Most other warnings need no entry, because
 # their own text ends with the advice.
@@ -46,7 +47,6 @@ REMEDIES = {
     Code.FALSE_IN_CYCLE: "list the property in eventually_always",
     Code.BEYOND_BOUND: "fix that failure",
     Code.UNUSED_ENTRY: "correct or remove the entry",
-    Code.REPEATED_OPTION: "give the option once",
     Code.MAY_RAISE: "test for that case in the handler, and return",
 }
 # These warnings say that code does not run as its author meant, which can cause a violation. Most
@@ -66,85 +66,99 @@ MODEL_MISTAKES = {
 }
 # These warnings can explain only the failure of the property that they name.
 PROPERTY_MISTAKES = {Code.BLIND_PROPERTY, Code.PROPERTY_STATE}
-# The warnings about the running command's options. They concern all its results, so `Gate.of` puts
-# them into each gate.
-COMMAND_WARNINGS: list[CodedWarning] = []
+# These doubts leave only the property that they name undecided.
+ABOUT_ONE_PROPERTY = {
+    Code.VACUOUS,
+    Code.NO_HOP,
+    Code.MAY_RAISE,
+    Code.NEVER_JUDGED,
+    Code.UNMATCHED_PROPERTY,
+    Code.EMPTY_HISTORY,
+    Code.FALSE_IN_CYCLE,
+    Code.UNSTABLE_PROPERTY,
+    Code.BLIND_PROPERTY,
+    Code.PROPERTY_PARAMETER,
+    Code.PROPERTY_RESULT,
+}
+# These codes report unfinished work, so there is no verdict that a user could accept.
+UNFINISHED = {Code.UNFINISHED_SEARCH, Code.FAILED_AUDIT, Code.OLD_RESULT}
+COMMAND_WARNINGS: list[CodedWarning] = []  # TRANSITIONAL
 MAX_WARNING_ROWS = 3
 WARNING_WIDTH = 67  # the room beside a row's label, on a screen of 80 columns
 
 
 @record(frozen=True)
 class Gate:
-    """The rule for which warnings fail a run, as set by the user's `--strict` and `--accept`.
+    """The doubts that the user accepts. By default, none.
 
     Attributes:
-        accept: Each `CODE` or `CODE:SUBJECT` that strict mode lets pass.
-        is_hunt: Whether the run is a hunt (many random runs), where a few more warnings fail.
-        warnings: Those about the command's options. They count beside each result's own.
+        accept: Each accepted `CODE` or `CODE:SUBJECT`.
+        accepts_all: Whether every doubt is accepted, as with `--no-strict`.
     """
 
-    is_strict: bool = False
     accept: tuple[str, ...] = ()
-    is_hunt: bool = False
-    warnings: tuple[CodedWarning, ...] = ()
+    accepts_all: bool = False
 
     @classmethod
-    def of(cls, strict: bool, accept: str | Iterable[str] | None, *, is_hunt: bool = False) -> Gate:
-        """Return the gate for the user's options. Raises UsageError."""
-        return cls(strict, accepted_labels(accept), is_hunt, tuple(COMMAND_WARNINGS))
+    def of(cls, strict: bool | None, accept: str | Iterable[str] | None) -> Gate:
+        """Return the gate for the user's options. `strict` is on if None. Raises UsageError."""
+        require_choice("strict", strict is None or strict, (True, False))
+        return cls(accepted_labels(accept), accepts_all=strict is not None and not strict)
+
+    @property
+    def is_strict(self) -> bool:  # TRANSITIONAL
+        return True
 
     def strictly(self) -> Gate:
-        return replace(self, is_strict=True)
+        """Return the gate that accepts only the doubts that the user has named."""
+        return replace(self, accepts_all=False)
 
-    def with_own(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
-        return [*(each for each in warnings if each not in self.warnings), *self.warnings]
+    def accepting_all(self, warnings: object = None) -> Gate:  # TRANSITIONAL argument
+        return replace(self, accepts_all=True)
 
-    def accepting_all(self, warnings: Iterable[CodedWarning]) -> Gate:
-        return replace(self, accept=tuple(each.label for each in self.with_own(warnings)))
-
-    def is_serious(self, warning: CodedWarning) -> bool:
-        """Return whether this warning fails strict mode, unless it is accepted."""
-        if warning.code.effect is Effect.FAILS_HUNTS:
-            return self.is_hunt
-        return warning.code.effect is not Effect.INFORMS
+    def options(self) -> list[str]:
+        """Return the words that give another command this gate."""
+        words = ["--no-strict"] if self.accepts_all else []
+        return [*words, *(word for label in self.accept for word in ("--accept", label))]
 
     def accepts(self, warning: CodedWarning) -> bool:
-        return any(covers(label, warning) for label in self.accept)
+        if warning.code in UNFINISHED:
+            return False
+        is_named = any(covers(label, warning) for label in self.accept)
+        return is_named or (self.accepts_all and warning.is_doubt)
 
     def objections(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
-        """Return the warnings that fail strict mode, whether or not that mode is on."""
-        return [w for w in self.with_own(warnings) if self.is_serious(w) and not self.accepts(w)]
+        """Return the doubts that are not accepted."""
+        return [each for each in warnings if each.is_doubt and not self.accepts(each)]
 
     def objections_to(
-        self, name: str, warnings: Iterable[CodedWarning], *, is_goal: bool = False
+        self, name: str, warnings: Iterable[CodedWarning], properties: Collection[str]
     ) -> list[CodedWarning]:
-        """Return the warnings that fail strict mode and concern the property `name`.
+        """Return the unaccepted doubts that concern the property `name`.
 
-        `is_goal` says that the property is a reachability goal that a trace has reached.
+        A doubt whose subject is none of the result's `properties`, such as a helper function,
+        concerns all of them.
         """
-
-        def concerns(warning: CodedWarning) -> bool:
-            if warning.code.effect is Effect.FAILS_SUBJECT:
-                return warning.subject in (name, None)
-            return not is_goal or warning.code.effect is Effect.FAILS_GOALS
-
-        return [*filter(concerns, self.objections(warnings))]
+        return [
+            each
+            for each in self.objections(warnings)
+            if each.code not in ABOUT_ONE_PROPERTY
+            or each.subject == name
+            or each.subject not in properties
+        ]
 
     def exit_code(self, code: ExitCode, warnings: Iterable[CodedWarning]) -> ExitCode:
-        """Return `code`, but UNDECIDED instead of HOLDS if a warning fails a strict run."""
-        if code is ExitCode.HOLDS and self.is_strict and self.objections(warnings):
+        """Return `code`, but UNDECIDED instead of HOLDS if a doubt is not accepted."""
+        if code is ExitCode.HOLDS and self.objections(warnings):
             return ExitCode.UNDECIDED
         return code
 
     def accepted(self, warnings: Iterable[CodedWarning]) -> list[str]:
         """Return the labels of the warnings that were accepted."""
-        return [
-            *dict.fromkeys(each.label for each in self.with_own(warnings) if self.accepts(each))
-        ]
+        return [*dict.fromkeys(each.label for each in warnings if self.accepts(each))]
 
     def unused(self, warnings: Sequence[CodedWarning]) -> list[str]:
         """Return the entries of `accept` that match none of the warnings."""
-        warnings = self.with_own(warnings)
         return [label for label in self.accept if not any(covers(label, n) for n in warnings)]
 
     def to_json(self, warnings: Sequence[CodedWarning]) -> dict[str, Any]:
@@ -160,8 +174,8 @@ class Gate:
             yield Fact("note", f"{label} is accepted, but there was no such warning")
 
     def refused(self, warnings: Iterable[CodedWarning]) -> list[str]:
-        """Return the codes of the warnings that strict mode has refused, if it is on."""
-        return codes_of(self.objections(warnings)) if self.is_strict else []
+        """Return the codes of the doubts that are not accepted."""
+        return codes_of(self.objections(warnings))
 
     def facts(
         self, warnings: Sequence[CodedWarning], has_passed: bool, is_command: bool = True
@@ -184,7 +198,7 @@ class Gate:
         The first warning that may explain the failure of the property `failed` is shown with its
         text.
         """
-        unaccepted = [each for each in self.with_own(warnings) if not self.accepts(each)]
+        unaccepted = [each for each in warnings if not self.accepts(each)]
         suspects = [each for each in unaccepted if failed and may_explain(each, failed)]
         facts: list[str] = []
         if suspects:
@@ -195,15 +209,9 @@ class Gate:
         return facts
 
     def advice(self, warnings: Iterable[CodedWarning], *, is_command: bool = True) -> list[str]:
-        """Return rows of advice for a run that passes apart from these warnings.
-
-        In strict mode, the rows say how to fix or accept each warning. Otherwise one row says that
-        the run would fail `--strict`.
-        """
+        """Return rows that say how to fix or accept each doubt, for a run that otherwise passes."""
         objections = self.objections(warnings)
-        if objections and not self.is_strict:
-            return [labelled("strict", f"{NOT_STRICT} ({', '.join(codes_of(objections))})")]
-        if not objections or any(each.code.effect is Effect.BLOCKS for each in objections):
+        if not objections or any(each.code in UNFINISHED for each in objections):
             return []
         labels = [*dict.fromkeys(each.label for each in objections)]
         if is_command:
@@ -240,7 +248,7 @@ def codes_of(warnings: Iterable[CodedWarning]) -> list[str]:
 
 
 def covers(label: str, warning: CodedWarning) -> bool:
-    return warning.code.effect is not Effect.BLOCKS and label in (warning.code, warning.label)
+    return label in (warning.code, warning.label)
 
 
 def accepted_labels(accept: str | Iterable[str] | None) -> tuple[str, ...]:
@@ -261,7 +269,7 @@ def accepted_label(entry: object) -> str:
         code = Code(name)
     except ValueError:
         raise UsageError(f"unknown warning code {name!r}; the nearest is {nearest(name)}") from None
-    if code.effect is Effect.BLOCKS:
+    if code in UNFINISHED:
         raise UsageError(f"cannot accept {code}: it means that there is no verdict to trust")
     # With `--accept CODE:$UNSET`, an empty subject must not accept every subject.
     if colon and not subject:
@@ -272,7 +280,7 @@ def accepted_label(entry: object) -> str:
 def nearest(name: str) -> str:
     from difflib import get_close_matches  # slow to import
 
-    choices = [code.value for code in Code if code.effect is not Effect.BLOCKS]
+    choices = [code.value for code in Code if code not in UNFINISHED]
     return get_close_matches(name.lower(), choices, n=1, cutoff=0)[0]
 
 

@@ -123,7 +123,7 @@ def sweep_report(
     if html is None:
         warn_unused(["model"], "without --html")
     try:
-        gate = Gate.of(bool(strict), accept)
+        gate = Gate.of(strict, accept)
         require_extra(folder, on_spark=needs_spark(folder, master, conf))
         default_traces = inspect_location(folder)
         if traces is None and not lines.quiet:

@@ -207,9 +207,16 @@ class Blueprint:
     kind: type[Node]
     args: tuple[Any, ...]
     kwargs: dict[str, Any]
+    defaults: Mapping[str, Any] = {}  # for the settings, such as `tick`, that a program leaves None
 
     def __init__(self, kind: type[Node], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         vars(self).update(kind=kind, args=args, kwargs=kwargs)  # __setattr__ refuses
+
+    def with_default(self, setting: str, value: object) -> Blueprint:
+        """Return a copy with one more entry in `defaults`."""
+        copy = Blueprint(self.kind, self.args, self.kwargs)
+        vars(copy).update(defaults={**self.defaults, setting: value})
+        return copy
 
     def __repr__(self) -> str:
         keywords = (f"{name}={value!r}" for name, value in self.kwargs.items())

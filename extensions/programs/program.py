@@ -154,6 +154,9 @@ class Program(Node):
         with OwnProcess(self, effects):
             result = loop.context.run(run_init)
         self._require_own(effects, _loop=loop, _settings=None, _overlaps=None)
+        for name, value in precision_of(effects).surroundings.defaults.get(self.name, {}).items():
+            if getattr(self, name) is None:
+                setattr(self, name, value)
         for error in setting_errors(self):
             effects.refuse(error)
         self._settings = settings = settings_of(self)

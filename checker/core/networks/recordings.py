@@ -11,6 +11,7 @@ from roamcheck.checker.core.loading.factories import stored_params
 from roamcheck.checker.core.loading.projects import FILE_TARGET
 from roamcheck.checker.core.results.recorded import replay_recording, starts_in
 from roamcheck.checker.core.system import System
+from roamcheck.checker.core.unstated import ASSUMPTIONS
 from roamcheck.checker.counterexamples.traces.stored import network_reader
 from roamcheck.checker.counterexamples.traces.stored.recording import Recording
 from roamcheck.checker.hooks import NetworkHooks
@@ -18,7 +19,7 @@ from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
-from roamcheck.model.network import ALL, Network
+from roamcheck.model.network import ALL, PROGRAM_SETTINGS, Network
 from roamcheck.model.support.formats import NETWORK_TRACE_3
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -36,6 +37,8 @@ def load_network_recording(
     If the trace omits a setting, its values are tried until one gives the recorded initial state.
     """
     system = system_for_network_trace(path, recording.inputs, target, any_name)
+    if tried := recording.inputs.get("tried"):
+        system = system.trying(valid_changes(path, tried))
     if recording.inputs.get("unbounded_moves"):
         system = system.with_unbounded_moves()
     usual = default_properties(system.network)
@@ -59,6 +62,15 @@ def load_network_recording(
     if places := recording.inputs.get("excluded_failures"):
         system = with_needed_exclusions(system, tuple(places), recording)
     return system, recording
+
+
+def valid_changes(path: str, tried: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a trace's entry for `NetworkSystem.tried`. Raises FileError if it is malformed."""
+    keywords = [each.keyword for each in ASSUMPTIONS]
+    for keyword, value in tried.items():
+        if keyword not in keywords or isinstance(value, dict) != (keyword in PROGRAM_SETTINGS):
+            raise FileError(f"{path}: tried has an invalid entry {keyword!r}")
+    return tried
 
 
 def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSystem:

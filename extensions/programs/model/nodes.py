@@ -151,6 +151,11 @@ class ProgramNodes(ClassNodes):
             is_tcp=network.transport == "tcp",
             missing_options=dict(missing_options(network, programs)),
             out_of_range=out_of_range(network, programs),
+            defaults={
+                name: node.defaults
+                for name, node in network.initial_nodes()[0].items()
+                if isinstance(node, Blueprint) and node.defaults
+            },
         )
         self.precision = Precision(self.surroundings)
         # For each property that reads a clock, note which result would decide its verdict.

@@ -64,7 +64,6 @@ def cancel_tasks(loop: EndingLoop) -> asyncio.Future[Any]:
     if loop.main is not None:
         warn(
             loop,
-            "stopped",
             "calls loop.stop() before main returns, which ends its process; under asyncio.run that"
             " also raises RuntimeError, so let main return instead",
         )
@@ -95,9 +94,9 @@ def warn_of_pending_tasks(loop: EndingLoop) -> None:
         if place := place_in(suspended_frames(task.get_coro())):
             warn(
                 loop,
-                "pending tasks",
                 f"returns from main while a task still waits at {place.line}, which asyncio.run"
                 " would cancel; set exits_with_main = True to check that, or False to let it run",
+                subject=loop.clock.name,
             )
             return
 
@@ -108,7 +107,7 @@ def is_listening(sock: Socket) -> bool:
     return bool(is_bound or sock.state == "listening")
 
 
-def warn(loop: EndingLoop, kind: str, text: str) -> None:
-    """Add a warning about this node to the verdict, unless it has one of this kind."""
-    warning = CodedWarning(Code.EARLY_EXIT, f"{loop.clock.name} {text}")
-    loop.clock.precision.warnings.setdefault(f"end: {kind}", warning)
+def warn(loop: EndingLoop, text: str, subject: str | None = None) -> None:
+    """Add a warning about this node to the verdict, unless it has one with this subject."""
+    warning = CodedWarning(Code.EARLY_EXIT, f"{loop.clock.name} {text}", subject)
+    loop.clock.precision.warnings.setdefault(f"end: {subject}", warning)

@@ -40,6 +40,7 @@ class Surroundings(NamedTuple):
     missing_options: Mapping[str, str] = {}
     # For each program, the programs that it never has a link to, even after nodes move.
     out_of_range: Mapping[str, tuple[str, ...]] = {}
+    defaults: Mapping[str, Mapping[str, Any]] = {}  # each program's `Blueprint.defaults`
 
 
 class Precision(Caveats):

@@ -80,6 +80,7 @@ HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(TEXT_LISTS, (list, NoneType)),
     "losses": (int, str, NoneType),
     "clocks": (dict, NoneType),
+    "tried": (dict, NoneType),
     "deviations": (list, NoneType),
     "unconfirmed": (dict, NoneType),
 }

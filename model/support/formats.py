@@ -9,9 +9,10 @@ from __future__ import annotations
 from typing import Final
 
 # Version 2 of scenarios and their traces adds subscribers that publish, and replay by timestamp.
-# Version 3 adds `subscribe`, `unsubscribe` and `join` to `[free]`, and version 4 variants to
-# `[expect]`. The oldest version that suffices is written.
-SCENARIO: Final = "roamcheck-scenario/4"
+# Version 3 adds `subscribe`, `unsubscribe` and `join` to `[free]`, version 4 variants to
+# `[expect]`, and version 5 `accept`. The oldest version that suffices is written.
+SCENARIO: Final = "roamcheck-scenario/5"
+SCENARIO_4: Final = "roamcheck-scenario/4"
 SCENARIO_3: Final = "roamcheck-scenario/3"
 SCENARIO_2: Final = "roamcheck-scenario/2"
 SCENARIO_1: Final = "roamcheck-scenario/1"

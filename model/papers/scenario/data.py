@@ -229,6 +229,7 @@ class Scenario:
     title: str = ""
     source: str = ""
     protocol: str = "mft-pubsub"
+    accept: tuple[str, ...] = ()  # the doubts that leave a pass alone, as in `--accept`
     brokers: tuple[str, ...]
     leaders: tuple[str, ...]
     links: tuple[tuple[str, str], ...] = ()
@@ -298,14 +299,21 @@ class Scenario:
             join=min(free.join, len(self.late_subscribers())),
         )
 
+    def without_accept(self) -> Scenario:
+        """Return the scenario as digests, traces and logs have it: `accept` changes no run."""
+        return replace(self, accept=())
+
     def required_format(self) -> str:
         """Return the oldest file format that can express the scenario.
 
-        Version 4 adds expected verdicts for a user's protocol, and 3 adds free subscribes,
-        unsubscribes and joins. Version 2 adds subscribers that publish, and replay by timestamp.
+        Version 5 adds accepted doubts, 4 adds expected verdicts for a user's protocol, and 3 adds
+        free subscribes, unsubscribes and joins. Version 2 adds subscribers that publish, and replay
+        by timestamp.
         """
-        if any(is_variant(each.protocol) for each in self.expect):
+        if self.accept:
             return formats.SCENARIO
+        if any(is_variant(each.protocol) for each in self.expect):
+            return formats.SCENARIO_4
         if self.free.subscribe or self.free.unsubscribe or self.free.join:
             return formats.SCENARIO_3
         is_newer = self.publishing_subscribers() or ("replay", SINCE_TIMESTAMP) in self.readings

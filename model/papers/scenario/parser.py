@@ -1,6 +1,6 @@
 """Parse and validate the TOML file of a scenario.
 
-It reads the formats `roamcheck-scenario/1` to `/4`. A ScenarioError gives the location, the
+It reads the formats `roamcheck-scenario/1` to `/5`. A ScenarioError gives the location, the
 offending value and the fix in one line.
 """
 
@@ -15,7 +15,9 @@ from typing import Final
 
 from roamcheck.model.support import formats
 from roamcheck.model.support.format_versions import newer_version_problem
+from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable, show
+from roamcheck.nodes.warning_labels import accepted_label
 from roamcheck.spec.filters import (
     Filter,
     FilterError,
@@ -54,6 +56,13 @@ from .tables import (
 )
 from .validation import validate_scenario
 
+_FORMATS: Final = (
+    FORMAT,
+    formats.SCENARIO_2,
+    formats.SCENARIO_3,
+    formats.SCENARIO_4,
+    formats.SCENARIO,
+)
 _MAX_BYTES: Final = 1 << 20
 _MAX_DOTS: Final = 1000  # per line, since tomllib needs quadratic time for a dotted key
 _KEYS: Final = {  # allowed keys by section; "" is the top level
@@ -63,6 +72,7 @@ _KEYS: Final = {  # allowed keys by section; "" is the top level
         "title",
         "source",
         "protocol",
+        "accept",
         "network",
         "overlay",
         "filters",
@@ -195,7 +205,7 @@ def _read_scenario(
     top = Table((), data, None)
     if problem := newer_version_problem(top.get("format")):
         raise FieldError(("format",), None, problem, formats.UPGRADE_HINT)
-    if top.get("format") not in (FORMAT, formats.SCENARIO_2, formats.SCENARIO_3, formats.SCENARIO):
+    if top.get("format") not in _FORMATS:
         actual = show(top.get("format")) if "format" in top.data else None
         raise FieldError(
             ("format",),
@@ -220,6 +230,7 @@ def _read_scenario(
         title=top.line("title"),
         source=top.line("source"),
         protocol=respell(top.name("protocol", "mft-pubsub"), protocols),
+        accept=_read_accept(top.get("accept", [])),
         brokers=(
             network.names("brokers")
             if "brokers" in network.data
@@ -253,6 +264,15 @@ def _read_scenario(
         ),
         expect=read_expectations(top.get("expect")) if "expect" in top.data else (),
     )
+
+
+def _read_accept(data: object) -> tuple[str, ...]:
+    """Return the labels in `accept`, which is one label or a list of them."""
+    entries = data if isinstance(data, list) else [data]
+    try:
+        return tuple(dict.fromkeys(map(accepted_label, entries)))
+    except UsageError as error:
+        raise FieldError(("accept",), show(data), str(error)) from None
 
 
 _RADIO_HINT = (

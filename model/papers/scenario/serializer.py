@@ -34,6 +34,7 @@ def as_data(scenario: Scenario) -> dict[str, JSON]:
         "title": s.title,
         "source": s.source,
         "protocol": s.protocol,
+        "accept": [*s.accept],
         "network": {
             "brokers": [*s.brokers],
             "leaders": [*s.leaders],
@@ -98,7 +99,7 @@ def to_toml(scenario: Scenario) -> str:
     """Return canonical TOML that parses back to an equal scenario."""
     lines: list[str] = []
     for section, value in as_data(scenario).items():
-        if isinstance(value, list):
+        if section in HEADER_DEPTH and isinstance(value, list):
             for table in value:
                 lines += ["", f"[[{section}]]", *_format_pairs(table)]
         elif not isinstance(value, dict):

@@ -349,16 +349,16 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
         if not scenario.free.publish
         else []
     )
-    for names, kind, problem in (
+    # A mismatch of events and filters is only a note, since it tests that nothing unwanted is
+    # delivered. If it leaves no event owed to anyone, `delivered` is vacuous, which is a doubt.
+    doubt, note = Code.UNUSED_ENTRY, Code.UNMATCHED_EVENT
+    for code, names, kind, problem in (
+        (doubt, impossible, "filter", "is unsatisfiable: its constraints contradict each other"),
+        (note, unmatched if scenario.events else [], "filter", "is matched by none of the events"),
+        (note, unused, "filter", "is used by no subscriber and no move"),
+        (note, unmatched_events, "event", "matches no filter"),
         (
-            impossible,
-            "filter",
-            "is unsatisfiable: its constraints contradict each other",
-        ),
-        (unmatched if scenario.events else [], "filter", "is matched by none of the events"),
-        (unused, "filter", "is used by no subscriber and no move"),
-        (unmatched_events, "event", "matches no filter"),
-        (
+            doubt,
             unpublished,
             "event",
             "is never published: no move publishes it, and publish in [free] is 0",
@@ -366,7 +366,7 @@ def _filter_and_event_warnings(scenario: Scenario) -> Iterator[CodedWarning]:
     ):
         if names:
             yield CodedWarning(
-                Code.UNUSED_ENTRY,
+                code,
                 f"{kind} {format_names(names)} {problem}"
                 if len(names) == 1
                 else f"{kind}s {format_names(names)}: each {problem}",

@@ -21,7 +21,7 @@ from roamcheck.checker.questions.asking import question_from
 from roamcheck.checker.questions.checks import StoresStates
 from roamcheck.checker.questions.entries import FIXTURE
 from roamcheck.checker.questions.question import PYTEST, LocalQuestion, OfModel
-from roamcheck.checker.verdicts.gate import accepted_labels
+from roamcheck.checker.verdicts.gate import accepted_labels, suite_strictness
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 
 from .names import suite_flag
@@ -35,22 +35,23 @@ WARNED = pytest.StashKey[set[str]]()
 
 def suite_defaults(config: pytest.Config) -> dict[str, Any]:
     """Return the defaults for the fixture's keywords that were set by `--roamcheck-*` flags."""
-    flags = {name: getattr(config.option, f"roamcheck_{name}", None) for name in FIXTURE.options()}
+    names = FIXTURE.options().keys() - {"strict"}  # that flag overrides, and is no default
+    flags = {name: getattr(config.option, f"roamcheck_{name}", None) for name in sorted(names)}
     return {
         name: value for name, value in flags.items() if value is not None and value is not False
     }
 
 
-def with_suite_accepts(config: pytest.Config, options: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return a test's `options`, with the suite's accepted warnings added to its `accept`."""
+def with_suite_gate(config: pytest.Config, options: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a test's `options`, with the suite's `accept` added, and its `strict` applied."""
     own = accepted_labels(options.get("accept"))
     accept = (*suite_defaults(config).get("accept", ()), *own) if own else None
-    return {**options, "accept": accept}
+    return {**options, "accept": accept, "strict": suite_strictness(options.get("strict"))}
 
 
 def ask(config: pytest.Config, target: Target | None, options: Mapping[str, Any]) -> LocalQuestion:
     targets = [] if target is None else [target]
-    options = with_suite_accepts(config, options)
+    options = with_suite_gate(config, options)
     question = question_from(FIXTURE, targets, options, suite_defaults(config))
     assert isinstance(question, LocalQuestion)
     return question

@@ -5,7 +5,6 @@ the plugin imports the modules that use them.
 """
 
 TRACE = "roamcheck-trace"  # the path of a saved trace
-DOUBTFUL = "roamcheck-doubtful"  # a property that holds, but not in strict mode
 BY_DEVIATIONS = "roamcheck-deviations"  # a property that held in a limited search, and that limit
 SAMPLED = "roamcheck-sampled"  # a property that sampling neither refuted nor proved
 OMITTED = "roamcheck-omitted"  # what a passing check left untested, or which sizes it ran

@@ -67,6 +67,7 @@ class ScenarioFile(pytest.File):
                     title=f"{scenario.name}, {config.protocol_name}: {name}",
                     load=partial(api.load, self.path, protocol=protocol, readings=readings),
                     expected=listed.get(name, Expected(name, violated=False)),
+                    is_listed=name in listed,
                 )
 
 
@@ -74,16 +75,24 @@ class ScenarioItem(pytest.Item):
     """The expected verdict for one property of a scenario."""
 
     def __init__(
-        self, *, title: str, load: Callable[..., System], expected: Expected, **keywords: Any
+        self,
+        *,
+        title: str,
+        load: Callable[..., System],
+        expected: Expected,
+        is_listed: bool,
+        **keywords: Any,
     ) -> None:
         """`title` heads the test's report, and `load` returns the scenario, ready to check.
 
-        `expected` names the property and its verdict. `keywords` are those of `pytest.Item`.
+        `expected` names the property and its verdict, and `is_listed` says whether the file does.
+        `keywords` are those of `pytest.Item`.
         """
         super().__init__(**keywords)
         self.title = title
         self.load = load
         self.expected = expected
+        self.is_listed = is_listed
         if self.config.pluginmanager.hasplugin("xdist"):  # one worker explores the scenario once
             self.add_marker(pytest.mark.xdist_group(str(self.path)))
 
@@ -98,7 +107,7 @@ class ScenarioItem(pytest.Item):
             if expected.violated:
                 assertions.violated(expected.property, within=expected.within)
             else:
-                assertions.holds(expected.property)
+                assertions._holds([expected.property], are_named=self.is_listed)
         except pytest.fail.Exception as failure:
             if assertions.system.world != "real" or not self.is_met_in_ideal_world():
                 raise

@@ -19,15 +19,20 @@ class HuntOutcome:
     runs: int
     restless_runs: int
     warnings: Sequence[CodedWarning]
-    # The next four fields hold names of properties.
+    # The next five fields hold names of properties.
+    properties: Collection[str] = ()
     failed: Collection[str]  # false in some run
     suspected: Collection[str]
     never_judged: Collection[str]
     unknown: Collection[str]  # undecided for another reason, such as a goal that no run reached
     is_stopped_by_force: bool = False
 
-    def objection(self, name: str, shown: str = "") -> str | None:
-        """Return why a property fails even without strict mode, if it does.
+    def doubts(self, name: str, gate: Gate) -> list[CodedWarning]:
+        """Return the doubts about a property that `gate` does not accept."""
+        return gate.objections_to(name, self.warnings, self.properties)
+
+    def objection(self, name: str, gate: Gate, shown: str = "") -> str | None:
+        """Return why a property does not pass, or None if it does.
 
         `shown` is what the user calls the property, if that differs from its stored `name`.
         """
@@ -37,10 +42,6 @@ class HuntOutcome:
             return f"a run has failed, and {shown or name} is undecided"
         if self.restless_runs:  # the properties that wait for `on_rest` were not checked
             return "a run never came to rest"
-        return None
-
-    def strict_objection(self, name: str, gate: Gate, shown: str = "") -> str | None:
-        """Return why the property fails in strict mode only, or None."""
         if name in self.suspected:
             return f"{shown or name} is suspected"
         # A property that no run has checked is "unknown" only if some run has failed. Otherwise it
@@ -49,5 +50,5 @@ class HuntOutcome:
             return f"{shown or name} is unknown"
         if self.is_stopped_by_force:
             return "a run had to be stopped by force"
-        codes = dict.fromkeys(each.code for each in gate.objections(self.warnings))
-        return f"the hunt has given a warning ({', '.join(codes)})" if codes else None
+        codes = dict.fromkeys(each.code for each in self.doubts(name, gate))
+        return f"the hunt has left a doubt ({', '.join(codes)})" if codes else None

@@ -27,6 +27,7 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.verdicts.audit_report import Audit
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.gate import Gate, accepted_labels
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.unreached import unjudged_deadline_warnings
 from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress
@@ -46,7 +47,8 @@ from .search import LossSearch
 if TYPE_CHECKING:
     from .estimates import Estimates
 
-OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit")  # `reduce` has no effect
+# `reduce` has no effect.
+OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit", "strict", "accept")
 DEFAULT_MAX_STATES = 5_000_000
 GRAPH_BYTES = 800  # the memory per state for its edges and the solver's arrays
 # When to test for the first time whether the search can stop: after this much `LossSearch.work`, or
@@ -97,6 +99,7 @@ def validate(losses: Sequence[Loss], options: EngineOptions) -> None:
     for loss in losses:
         validate_loss(loss)
     options.validate("tabled")
+    accepted_labels(options.accept)
     for name in (each.name for each in fields(options) if each.name not in (*OPTIONS, "warn_only")):
         if getattr(options, name) != getattr(EngineOptions(), name):
             raise UsageError(f"probability takes no {name}; it takes {', '.join(OPTIONS)}")
@@ -135,6 +138,12 @@ class Analysis:
             run.finish()
         stats = replace(run.stats(), seconds=monotonic() - self.began)
         warnings = (*run.warnings(),)
+        vacuous = {str(each.subject) for each in warnings if each.code is Code.VACUOUS}
+        unasked = self.builder.system.unasked(vacuous)
+        warnings = tuple(
+            w for w in warnings if w.code is not Code.VACUOUS or w.subject not in unasked
+        )
+        gate = Gate.of(self.options.strict, self.options.accept)
         return [
             ProbabilityResult(
                 system=self.builder.system,
@@ -146,6 +155,7 @@ class Analysis:
                 warnings=warnings,
                 audit=run.audit,
                 needed_losses=needed,
+                gate=replace(gate, of_model=self.builder.system.accepted),
             )
             for loss, row, needed in zip(self.losses, run.table, run.needed_losses, strict=True)
         ]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any
 
 from roamcheck.checker.core.property_names import PropertyName, property_name
@@ -27,7 +28,7 @@ from roamcheck.checker.verdicts.audit_report import Audit
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.gate import NOT_STRICT, Gate, warnings_json
+from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
@@ -122,6 +123,7 @@ class ProbabilityResult:
     audit: Audit | None = None
     # By property, the fewest lost messages that allow a violation.
     needed_losses: Mapping[str, int] = field(default_factory=dict)
+    gate: Gate = field(default_factory=Gate)
 
     def __getitem__(self, key: PropertyName) -> PropertyProbability:
         """Return a property's probabilities, given its name or function. Raises UsageError."""
@@ -140,6 +142,10 @@ class ProbabilityResult:
 
     def exit_code(self, at_most: float | str = 0) -> ExitCode:
         """Return the command's exit code, if `at_most` is the highest acceptable probability."""
+        return self.gate.exit_code(self.compare(at_most), self.doubts)
+
+    def compare(self, at_most: float | str) -> ExitCode:
+        """Return the exit code apart from doubts."""
         if self.stats.interrupted:
             return ExitCode.INTERRUPTED
         return worst([self[name].compare(at_most) for name in self.required()])
@@ -149,12 +155,15 @@ class ProbabilityResult:
         return [*filter(self.system.is_required, self)] or [NO_EXCEPTION]
 
     def passes_strict(self, at_most: float | str = 0) -> bool:
-        """Return whether the exit code is 0, and no warning is one that fails strict mode."""
-        return self.exit_code(at_most) is ExitCode.HOLDS and not self.doubts
+        """Return whether the exit code is 0 with only the doubts accepted that `accept` names."""
+        return self.gate.strictly().exit_code(self.compare(at_most), self.doubts) is ExitCode.HOLDS
 
     @property
     def doubts(self) -> list[CodedWarning]:
-        return Gate().objections(self.warnings)
+        """The warnings that would undo a pass if the user had accepted none."""
+        bare = Gate(of_model=self.system.accepted)
+        found = (bare.objections_to(n, self.warnings, self.properties) for n in self.required())
+        return [*dict.fromkeys(chain.from_iterable(found))]
 
     @property
     def assumptions(self) -> list[str]:
@@ -190,6 +199,7 @@ class ProbabilityResult:
             "bounds": stats.bounds,
             "seconds": round(stats.seconds, 3),
             **warnings_json(self.warnings),
+            **self.gate.to_json(self.warnings),
             "passes_strict": self.passes_strict(at_most or 0),
             "audit": self.audit and self.audit.to_json(),
         }
@@ -219,12 +229,15 @@ class ProbabilityTable:
 
     def heading(self) -> list[str]:
         """Return the title and the assumptions, for a plot or a notebook."""
-        is_doubtful = self.exit_code() is ExitCode.HOLDS and self.first.doubts
-        title = f"{self.title()}; {NOT_STRICT}" if is_doubtful else self.title()
+        refused = self.first.gate.refused(self.first.doubts)
+        title = f"{self.title()}; in doubt ({', '.join(refused)})" if refused else self.title()
         return [title, *self.first.system.heading()[1:]]
 
     def exit_code(self) -> ExitCode:
-        return worst([result.exit_code(self.at_most or 0) for result in self.results])
+        """Return the command's exit code. Without `at_most` it measures, so no doubt fails it."""
+        if self.at_most is None:
+            return worst([result.compare(0) for result in self.results])
+        return worst([result.exit_code(self.at_most) for result in self.results])
 
     def likeliest(self) -> tuple[ProbabilityResult, str]:
         """Return the result and the required property with the likeliest violation.
@@ -251,16 +264,33 @@ class ProbabilityTable:
         else:
             answer += " at any of these rates"
         word = Word.UNDECIDED if self.first.stats.interrupted else Word.MEASURED
+        gate = self.first.gate
+        is_within = all(each.compare(self.at_most or 0) is ExitCode.HOLDS for each in self.results)
+        objections = []
         if self.at_most is not None:
+            doubts = (warning for each in self.results for warning in each.doubts)
+            objections = gate.objections(dict.fromkeys(doubts)) if is_within else []
             outcome = result[name].compare(self.at_most)
-            word = Word.of(code, has_failed=outcome is ExitCode.VIOLATED)
+            word = Word.of(
+                code, has_failed=outcome is ExitCode.VIOLATED, is_refused=bool(objections)
+            )
             relation = "perhaps above" if outcome is ExitCode.UNDECIDED else VERDICTS[outcome]
             answer += f", which is {relation} the limit {format_rate(self.at_most)}"
-        warnings = Gate().facts(self.first.warnings, code is ExitCode.HOLDS, is_command)
+        warnings = self.first.warnings
+        facts = [
+            *assumed,
+            *self.footer(),
+            *gate.assumptions(warnings),
+            *gate.warning_facts(warnings),
+        ]
+        if is_within:
+            facts += [*gate.unused_notes(warnings), *gate.advice(objections, is_command=is_command)]
         return Ending(
             word,
             f"{title}: {answer}",
-            facts=[*assumed, *self.footer(), *warnings],
+            cause=objections[0].partition("\n")[0] if objections else "",
+            facts=facts,
+            refused=gate.refused(objections),
             exit_code=code,
             exit_reason=EXIT_REASONS.get(code, ""),
         )

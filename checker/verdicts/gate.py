@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
+from threading import Event
 from typing import Any
 
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.options import require_choice
 from roamcheck.checker.support.text import shell_command, wrap_words
-from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.nodes.warning_labels import UNFINISHED, accepted_label
 
 from .exit_code import ExitCode
 
@@ -79,10 +80,18 @@ ABOUT_ONE_PROPERTY = {
     Code.BLIND_PROPERTY,
     Code.PROPERTY_PARAMETER,
     Code.PROPERTY_RESULT,
+    # These name a property if a second search has found that it depends on an assumption.
+    Code.UNTRIED_TIMEOUT,
+    Code.TRANSPORT,
+    Code.DROPPED_DIAL,
+    Code.SEND_BEFORE_SAVE,
+    Code.EARLY_EXIT,
+    Code.COARSE_CLOCK,
 }
-# These codes report unfinished work, so there is no verdict that a user could accept.
-UNFINISHED = {Code.UNFINISHED_SEARCH, Code.FAILED_AUDIT, Code.OLD_RESULT}
 COMMAND_WARNINGS: list[CodedWarning] = []  # TRANSITIONAL
+LEADS_TO = " leads to "  # joins the names of a trigger and its response, which may be goals too
+# `pytest --roamcheck-strict` sets this, to override `strict=False` in every call of a test.
+STRICT_SUITE = Event()
 MAX_WARNING_ROWS = 3
 WARNING_WIDTH = 67  # the room beside a row's label, on a screen of 80 columns
 
@@ -94,10 +103,12 @@ class Gate:
     Attributes:
         accept: Each accepted `CODE` or `CODE:SUBJECT`.
         accepts_all: Whether every doubt is accepted, as with `--no-strict`.
+        of_model: What the model's own file accepts. Unlike `accept`, it may go unused.
     """
 
     accept: tuple[str, ...] = ()
     accepts_all: bool = False
+    of_model: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, strict: bool | None, accept: str | Iterable[str] | None) -> Gate:
@@ -124,7 +135,7 @@ class Gate:
     def accepts(self, warning: CodedWarning) -> bool:
         if warning.code in UNFINISHED:
             return False
-        is_named = any(covers(label, warning) for label in self.accept)
+        is_named = any(covers(label, warning) for label in (*self.accept, *self.of_model))
         return is_named or (self.accepts_all and warning.is_doubt)
 
     def objections(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
@@ -143,7 +154,7 @@ class Gate:
             each
             for each in self.objections(warnings)
             if each.code not in ABOUT_ONE_PROPERTY
-            or each.subject == name
+            or each.subject in (name, *name.split(LEADS_TO))
             or each.subject not in properties
         ]
 
@@ -226,6 +237,11 @@ class Gate:
         ]
 
 
+def suite_strictness(strict: bool | None) -> bool | None:
+    """Return a user's `strict`, or its default if `pytest --roamcheck-strict` overrides it."""
+    return None if STRICT_SUITE.is_set() and not strict else strict
+
+
 def may_explain(warning: CodedWarning, failed: str) -> bool:
     """Return whether a warning is about a mistake that can make the property `failed` fail."""
     if warning.code in PROPERTY_MISTAKES:
@@ -257,31 +273,6 @@ def accepted_labels(accept: str | Iterable[str] | None) -> tuple[str, ...]:
         return ()
     entries = accept if isinstance(accept, Iterable) and not isinstance(accept, str) else [accept]
     return tuple(dict.fromkeys(map(accepted_label, entries)))
-
-
-def accepted_label(entry: object) -> str:
-    if not isinstance(entry, str):
-        raise UsageError(f"accept takes the codes of warnings, as in 'unused-move'; got {entry!r}")
-    name, colon, subject = (part.strip() for part in entry.partition(":"))
-    if "," in name:
-        raise UsageError(f"cannot accept {entry!r}: give each code separately")
-    try:
-        code = Code(name)
-    except ValueError:
-        raise UsageError(f"unknown warning code {name!r}; the nearest is {nearest(name)}") from None
-    if code in UNFINISHED:
-        raise UsageError(f"cannot accept {code}: it means that there is no verdict to trust")
-    # With `--accept CODE:$UNSET`, an empty subject must not accept every subject.
-    if colon and not subject:
-        raise UsageError(f"cannot accept {entry!r}: name a subject, or leave out the colon")
-    return f"{code}{colon}{subject}"
-
-
-def nearest(name: str) -> str:
-    from difflib import get_close_matches  # slow to import
-
-    choices = [code.value for code in Code if code not in UNFINISHED]
-    return get_close_matches(name.lower(), choices, n=1, cutoff=0)[0]
 
 
 def warnings_json(warnings: Sequence[CodedWarning]) -> dict[str, Any]:

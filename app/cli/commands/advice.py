@@ -118,8 +118,7 @@ def with_races(
         if isinstance(question, GraphScopes):
             sizes = as_sizes("--nodes", question.nodes) or ()
             words += ["--nodes", f"{min(sizes)}-{max(sizes)}"]
-        if result.gate.is_strict:
-            words += ["--strict", *(f"--accept={label}" for label in result.gate.accept)]
+        words += result.gate.options()
         command = Command.of(*words, "--first", purpose="to check with races on")
         ending = ending.adding(Fact("untested", "by default, moves do not race"))
         return ending._replace(commands=[command, *ending.commands])

@@ -17,7 +17,7 @@ from roamcheck.nodes.support.quoting import printable
 STARTER_MODEL = '''\
 """A phone sends a request to a server while it roams from the west mast to the east mast.
 
-Run `roamcheck check --strict` on this file. To see a race, change the line marked RACE.
+Run `roamcheck check` on this file. To see a race, change the line marked RACE.
 """
 
 from roamcheck import Network, Node, Walk
@@ -142,7 +142,7 @@ def init(file: str | None, example: str | None, algorithm: str | None) -> None:
         init_variant(file, algorithm)
         return
     write_new_file(file, STARTER_MODEL)
-    command = f"roamcheck check {shell_command(file)} --strict"
+    command = f"roamcheck check {shell_command(file)}"
     report.say(f"wrote {file}; check it, then switch off its safeguard to see a race:")
     report.say(f"  {command}\n  {command} --set deduplicate=false")
 
@@ -185,7 +185,7 @@ def init_example(file: str | None, name: str) -> None:
             report.say(f"  roamcheck hunt {quoted} {options}")
         return
     report.say(f"wrote {written}; check it:")
-    report.say(f"  roamcheck check {quoted} --strict{examples.CHECK_OPTIONS.get(source, '')}")
+    report.say(f"  roamcheck check {quoted}{examples.CHECK_OPTIONS.get(source, '')}")
     if "pubsub.model(" in texts[target]:
         from roamcheck.pubsub.hooks import WIDER_BOUNDS
 

@@ -97,6 +97,4 @@ def wider_params(system: GraphSystem, given: dict[str, object]) -> Iterator[dict
 
 def common_flags(result: Result) -> list[str]:
     words = ["--world", result.system.world] if given_words("world") else []
-    if result.gate.is_strict:
-        words += ["--strict", *(f"--accept={label}" for label in result.gate.accept)]
-    return [*words, "--first"]
+    return [*words, *result.gate.options(), "--first"]

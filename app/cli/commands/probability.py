@@ -103,7 +103,7 @@ class ProbabilityCommand(click.Command):
     help="Test the search with this many steps on live objects; 0: none. Default: by model size.",
 )
 @set_option
-@flags_of(Check, "world", *CONFIG)
+@flags_of(Check, "strict", "accept", "world", *CONFIG)
 @click.option(
     "--mutant",
     metavar="NAME",
@@ -120,6 +120,8 @@ def probability(
     max_depth: int | None,
     max_memory: int | None,
     audit: int | None,
+    strict: bool | None,
+    accept: tuple[str, ...],
     given: tuple[str, ...],
     mutant: str | None,
     json_to: str | None,
@@ -131,8 +133,8 @@ def probability(
     steps, the moves and the other faults have no probabilities, so the result is a range: min is
     for the best fair scheduler, and max for the worst.
 
-    Exit code: 0 max is within --at-most, 1 it is above, 2 bad input, 3 the bounds do not tell, 130
-    interrupted.
+    Exit code: 0 max is within --at-most, 1 it is above, 2 bad input, 3 the bounds do not tell or a
+    doubt is not accepted, 130 interrupted.
     """
     losses = parse_losses(loss or ["0.01"])
     worlds = WORLDS if options["world"] == BOTH_WORLDS else (options["world"],)
@@ -145,7 +147,12 @@ def probability(
             raise UsageError("--plot needs a single MODEL in a single world")
         require_plottable(Path(plot), losses)
     limits = EngineOptions(
-        max_states=max_states, max_depth=max_depth, max_memory=max_memory, audit=audit
+        max_states=max_states,
+        max_depth=max_depth,
+        max_memory=max_memory,
+        audit=audit,
+        strict=strict,
+        accept=accept,
     )
     reporter = Reporter(json_to, None, "none", saves_traces=False)
 

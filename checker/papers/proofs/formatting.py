@@ -84,8 +84,7 @@ def ending_of(proofs: Sequence[Proof], code: ExitCode) -> Ending:
         headline = "nothing to prove: none of the selected properties applies"
         if code is ExitCode.INTERRUPTED:
             headline = "interrupted before any proof was finished"
-        reason = "no proof has failed"
-        return Ending(Word.UNDECIDED, headline, facts=facts, exit_code=code, exit_reason=reason)
+        return Ending(Word.UNDECIDED, headline, facts=facts, exit_code=code)
     worst = attempts[0]
     facts.append(Fact("readings", worst.label))
     if worst.mutant is not None:

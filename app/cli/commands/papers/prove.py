@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import filterfalse
+from itertools import filterfalse, product
 from typing import TYPE_CHECKING, TypedDict, Unpack
 
 import click
@@ -69,8 +69,7 @@ class ProveOptions(TypedDict):
     metavar="FILE",
     help="Also test the proof's premises on this topology, and hunt there.",
 )
-@click.option("--strict", is_flag=True, help="Do not pass a MODEL whose handlers may raise.")
-@flags_of(Exhaustive, "accept", "traces")
+@flags_of(Exhaustive, "strict", "accept", "traces")
 @click.option(
     "--property",
     "properties",
@@ -125,7 +124,7 @@ def prove(
     given: tuple[str, ...],
     peers: int | None,
     graph: str | None,
-    strict: bool,
+    strict: bool | None,
     accept: tuple[str, ...],
     traces: str | None,
     **options: Unpack[ProveOptions],
@@ -134,7 +133,7 @@ def prove(
 
     MODEL is FILE.py[:NAME] or package.module:NAME. Its `acyclic` properties are proved from its
     handlers, for any number of nodes. A short check and a short hunt then look for a loop. It takes
-    only --set, --peers, --graph, --strict, --accept, --traces, --json and -v.
+    only --set, --peers, --graph, --no-strict, --accept, --traces, --json and -v.
 
     PROTOCOL may also be the FILE.py of a variant. Changed handlers, such as a variant's or a
     mutant's, are only checked on small sizes: they are violated or unknown, and never proved.
@@ -150,7 +149,7 @@ def prove(
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.
 
     Exit code: 0 all proved, 1 violated, 2 bad input, 3 undecided (not inductive, changed handlers,
-    a bound without --peers, or out of time), 130 interrupted.
+    no proof that applies, a bound without --peers, a doubt, or out of time), 130 interrupted.
     """
     if any(map(takes_params, protocols)) and scenario is None:
         from roamcheck.app.cli.commands.prove_model import is_model, prove_models
@@ -244,6 +243,9 @@ def prove_all(
             interrupted = True
     seconds = time.monotonic() - started
     code = ExitCode.INTERRUPTED if interrupted else exit_code(proofs)
+    missing = [*missing_proofs(proofs, options["properties"], are_named=bool(protocols))]
+    if code is ExitCode.HOLDS and missing:
+        code = ExitCode.UNDECIDED
     if interrupted:
         report.warn("interrupted; the remaining properties were not checked")
     lines.close()
@@ -252,6 +254,8 @@ def prove_all(
         files = {variant.name: str(variant.file) for _, variant in chosen if variant is not None}
         commands = [*next_commands(proofs, files, options, seconds), *details_command()]
         ending = formatting.ending_of(proofs, code)
+        if missing and code is ExitCode.UNDECIDED and not ending.cause:
+            ending = ending._replace(cause="; ".join(missing))
         report.print_ending(ending.adding(detail("time", f"{seconds:.1f} s"), commands=commands))
     return code
 
@@ -266,6 +270,23 @@ def exit_code(proofs: Sequence[Proof]) -> ExitCode:
         proof.unproved_assumptions for proof in proofs
     )
     return ExitCode.UNDECIDED if undecided else ExitCode.HOLDS
+
+
+def missing_proofs(proofs: Sequence[Proof], names: Sequence[str], are_named: bool) -> Iterator[str]:
+    """Yield a sentence for each request to which no proof applies.
+
+    Each of the properties `names`, or else some property, must apply to each protocol. Unless the
+    protocols `are_named` by the user, one protocol is enough.
+    """
+    protocols = dict.fromkeys(proof.protocol for proof in proofs) if are_named and proofs else [""]
+    for protocol, name in product(protocols, names or [""]):
+        if not any(
+            protocol in ("", proof.protocol) and name in ("", proof.property)
+            for proof in proofs
+            if proof.verdict != "not-applicable"
+        ):
+            subject = f"proof of {name}" if name else "proof"
+            yield f"no {subject} applies to {protocol or 'any protocol'}"
 
 
 def print_evidence(proofs: Sequence[Proof], has_passed: bool) -> None:

@@ -5,7 +5,6 @@ The two built-in engines are `ReferenceEngine` and the faster default, `TabledEn
 
 from __future__ import annotations
 
-import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
@@ -24,7 +23,6 @@ from roamcheck.nodes.errors import UsageError
 
 from .system import ModelBuilder
 
-LOG = logging.getLogger("roamcheck")
 Observer: TypeAlias = Callable[[Progress], None]
 Explore: TypeAlias = Callable[..., Exploration]
 
@@ -101,13 +99,11 @@ class TabledEngine(Engine):
     def bound(self, builder: ModelBuilder, model: Model, options: EngineOptions) -> Explore:
         reduce = options.reduce and not options.debug
         checkpoint = None
-        # Recurrence properties are checked only in Python, which ignores these options.
+        # Recurrence properties are checked only in Python, which ignores the kernels' options.
+        # `--debug` still applies there: it shows what handlers print, and turns reduction off.
         if recurrent := [prop.name for prop in model.properties if prop.kind in RECURRENCE_KINDS]:
-            for flag in options.kernel_flags():
-                problem = f"{flag} has no effect when {recurrent[0]} is checked"
-                if not options.warn_only:
-                    raise UsageError(problem)
-                LOG.warning("warning: %s", problem)
+            if flags := [flag for flag in options.kernel_flags() if flag != "--debug"]:
+                raise UsageError(f"{flags[0]} has no effect when {recurrent[0]} is checked")
         elif options.checkpoint is not None:
             from roamcheck.checker.engines.compiled.checkpoint import Checkpoint  # loads numpy
 

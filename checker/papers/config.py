@@ -37,6 +37,8 @@ from roamcheck.spec.readings import (
     require_applicable,
 )
 
+from .radio import Radio, asked_radio
+
 if TYPE_CHECKING:
     from .variants.variant import ProtocolChoice, Variant
 
@@ -151,8 +153,9 @@ def make_config(
     values. `world` names a preset of network assumptions; an explicit assumption, given here or in
     the file, takes precedence over it.
 
-    `losses` and `repeats` replace the budgets of lost messages and early retransmissions. `periods`
-    limits the heartbeat periods explored. Empty `properties` selects all that apply.
+    `losses` and `repeats` replace the budgets of lost messages and early retransmissions. `losses`
+    and the assumption "radio" imply each other, as `asked_radio` says. `periods` limits the
+    heartbeat periods explored. Empty `properties` selects all that apply.
     """
     name, variant = split_protocol(scenario.protocol if protocol is None else protocol)
     # The pseudo-protocol OVERLAY checks only how brokers build their tree, so drop the clients.
@@ -170,8 +173,9 @@ def make_config(
             check_reading(key, value)
         except ValueError as error:
             raise UsageError(str(error)) from None
-    if losses is not None:
-        scenario = replace(scenario, free=replace(scenario.free, losses=losses))
+    own_radio = Radio(scenario.assume.radio, scenario.free.losses)
+    radio = asked_radio((assumptions or {}).get("radio"), losses, own_radio)
+    scenario = replace(scenario, free=replace(scenario.free, losses=radio.losses or 0))
     if repeats is not None:
         scenario = replace(scenario, free=replace(scenario.free, repeats=repeats))
     if periods is not None and scenario.overlay is None:
@@ -189,6 +193,7 @@ def make_config(
     changes: dict[str, Any] = {
         key.replace("-", "_"): value for key, value in (assumptions or {}).items()
     }
+    changes["radio"] = radio.kind
     assume = replace(scenario.assume, **changes, world=world or scenario.assume.world)
     assume = effective_assumptions(assume, definition)
     has_heartbeats = scenario.overlay is not None

@@ -1,6 +1,7 @@
-"""Parse the option `--radio`, which says how links lose messages, and at most how many.
+"""Decide how a scenario's links lose messages, and at most how many.
 
-For example, "silent:2" allows two losses that the sender does not notice.
+For example, `--radio silent:2` allows two losses that the sender does not notice. A loss needs both
+a lossy radio and a budget, so a file or an option that states only one implies the other.
 """
 
 from __future__ import annotations
@@ -18,10 +19,33 @@ class Radio:
     """A message-loss model and the maximum number of losses."""
 
     kind: str  # a value of the assumption `radio`
-    losses: int | None  # None keeps the limit that the scenario or random search already has
+    losses: int | None  # None if the user has stated no number
 
     def __str__(self) -> str:
         return f"{self.kind}:{self.losses}" if self.losses else self.kind
+
+
+def asked_radio(kind: str | None, losses: int | None, otherwise: Radio) -> Radio:
+    """Return the radio that a file or the options ask for. Raises UsageError if they contradict.
+
+    `kind` and `losses` are None where nothing is stated. The missing one comes from `otherwise`,
+    such as the file that the options override, unless that would defeat the stated one. So losses
+    alone mean a silent radio, and a lossy radio alone means one loss.
+    """
+    if kind is None:
+        if losses is None:
+            return otherwise
+        if not losses:
+            return Radio("reliable", 0)
+        return Radio("silent" if otherwise.kind == "reliable" else otherwise.kind, losses)
+    if kind != "reliable":
+        return Radio(kind, (otherwise.losses or 1) if losses is None else losses)
+    if losses:
+        raise UsageError(
+            f"a reliable radio contradicts losses = {losses}; remove one of them, or choose the"
+            " radio silent or detected"
+        )
+    return Radio(kind, 0)
 
 
 def parse_radio(text: str, has_rates: bool = False) -> Radio:

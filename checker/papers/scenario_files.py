@@ -4,14 +4,20 @@ from __future__ import annotations
 
 import difflib
 import re
+import tomllib
+from collections.abc import Mapping
+from dataclasses import replace
 from importlib import resources
+from typing import Any
 
 from roamcheck.checker.support.storage.files import FileError, exists, read_text
 from roamcheck.model.papers.scenario import Scenario, parse_scenario
+from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .config import KNOWN_READINGS
+from .radio import Radio, asked_radio
 
 TRACE_HEADER = re.compile(r'\ufeff?\s*\{.*"format": ?"roamcheck-(network-)?trace/')
 
@@ -30,19 +36,14 @@ def bundled_scenarios() -> dict[str, str]:
 def load_scenario(name: str) -> Scenario:
     """Parse the scenario file `name`, or else the bundled scenario of that name.
 
-    Raises FileError or ScenarioError.
+    Raises FileError, ScenarioError or UsageError.
     """
     # A name that looks like a path is never bundled, so a missing file is reported as such.
     if exists(name) or name.endswith(".toml") or "/" in name:
         text = read_text(name)
         if TRACE_HEADER.match(text):
             raise FileError(f"{printable(name)}: is a trace, not a model; use `roamcheck replay`")
-        return parse_scenario(
-            text,
-            where=printable(name),
-            known_protocols=KNOWN_PROTOCOLS,
-            known_readings=KNOWN_READINGS,
-        )
+        return parse_written(text, printable(name))
     library = bundled_scenarios()
     if name not in library:
         # Suggest a file whose suffix was left off, or else a bundled scenario with a similar name.
@@ -52,6 +53,36 @@ def load_scenario(name: str) -> Scenario:
         raise FileError(
             f"{printable(name)}: no such file and no bundled scenario of that name; {hint}"
         )
+    return parse_written(library[name], name)
+
+
+def parse_stored(text: str, where: str) -> Scenario:
+    """Parse a scenario literally, as a record of what was run. Raises ScenarioError."""
     return parse_scenario(
-        library[name], where=name, known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS
+        text, where=where, known_protocols=KNOWN_PROTOCOLS, known_readings=KNOWN_READINGS
+    )
+
+
+def parse_written(text: str, where: str) -> Scenario:
+    """Parse a scenario that a user has written, which may imply its radio or its losses."""
+    scenario = parse_stored(text, where)
+    return with_asked_radio(scenario, tomllib.loads(text.removeprefix("\ufeff")), where)
+
+
+def with_asked_radio(scenario: Scenario, data: Mapping[str, Any], where: str) -> Scenario:
+    """Return the scenario with the radio and losses that its keys ask for. Raises UsageError.
+
+    `data` has the keys as they were written, since a `Scenario` cannot tell a default from a stated
+    value.
+    """
+    kind = scenario.assume.radio if "radio" in data.get("assume", ()) else None
+    losses = scenario.free.losses if "losses" in data.get("free", ()) else None
+    try:
+        radio = asked_radio(kind, losses, Radio("reliable", 0))
+    except UsageError as error:
+        raise UsageError(f"{where}: {error}") from None
+    return replace(
+        scenario,
+        assume=replace(scenario.assume, radio=radio.kind),
+        free=replace(scenario.free, losses=radio.losses or 0),
     )

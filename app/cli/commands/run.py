@@ -41,7 +41,7 @@ from roamcheck.checker.verdicts.verdict import ExitCode, Holds, Verdict, Violate
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.support.percentages import parse_rate
 from roamcheck.nodes.analysis.origins import is_source_name
-from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError
+from roamcheck.nodes.errors import HandlerError, ModelError, RoamcheckError, UsageError
 from roamcheck.nodes.guards.barrier import uncontained
 from roamcheck.server.auth import new_secret
 from roamcheck.server.driver import Driver, RunRecord, RunTiming
@@ -253,10 +253,10 @@ def parse_timing(
 def upper_bound(flag: str, span: Span) -> float:
     """Return the maximum of `span`, the range of seconds given for the option `flag`.
 
-    A run ignores the minimum, so warn if the user chose one.
+    A run has no minimum, so raise UsageError if the user chose one.
     """
     if 0 < span[0] < span[1]:
-        report.warn(f"warning: {flag}: the lower bound has no effect")
+        raise UsageError(f"{flag}: the lower bound has no effect; give only the longest time")
     return span[1]
 
 

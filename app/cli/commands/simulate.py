@@ -15,7 +15,7 @@ from roamcheck.app.cli.options.common import (
     parse_assignments,
     refuse_target,
     reject_options,
-    warn_unused,
+    reject_unused,
 )
 from roamcheck.app.cli.options.flags import Renamed, flags_of, verbose_option
 from roamcheck.app.cli.options.sampling import SEED, Seconds, format_span
@@ -24,28 +24,26 @@ from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import again, given_words, replay_command
 from roamcheck.app.simulation import (
     COLUMNS,
-    NO_LOSSES,
     SimulationResult,
     simulate_system,
 )
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
-from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.questions.question import OfModel
 from roamcheck.checker.support.storage.files import require_writable_folder
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.support.percentages import parse_rate
-from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 from roamcheck.simulator.timing import DEFAULT_LATENCY, Span, Timing
 
 from .papers.radio_simulation import (
     DEFAULT_RADIO_RUNS,
     parse_config,
+    reject_unused_by_aodv,
+    reject_unused_readings,
     simulate_radio,
     warn_about_parameters,
-    warn_unused_by_aodv,
-    warn_unused_readings,
 )
 
 DEFAULT_TIMING = Timing()
@@ -185,7 +183,7 @@ def simulate(
             params = parse_assignments(given, "--set")
             for option in ("speed", "loss"):
                 if option in params:
-                    warn_unused([option], f"with --set {option}")
+                    reject_unused([option], f"with --set {option}")
             speed_text = params.get("speed", f"{2.0 if speed is None else speed:g}")
             config = parse_config(
                 name,
@@ -198,8 +196,8 @@ def simulate(
             )
             warn_about_parameters(params)
             if protocol == "aodv":
-                warn_unused_by_aodv(params)
-            warn_unused_readings([config.protocol], readings)
+                reject_unused_by_aodv(params)
+            reject_unused_readings([config.protocol], readings)
             sys.exit(
                 simulate_radio(
                     config,
@@ -228,16 +226,13 @@ def simulate(
                 keep_runs=log is not None,
                 progress=progress,
             )
+            if result.unused_option is not None:
+                raise UsageError(f"{result.unused_option}; add --losses {AMPLE_LOSSES}")
             paths = save_runs(result, traces, log)
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
             ending = None if lines.quiet else result.ending(is_command=True)
     except RoamcheckError as error:
         sys.exit(refuse_target(name, error, lines))
-    lossy = lossy_command(result, options["losses"])
-    if lossy is not None:
-        report.warn_with_command(f"warning: {system.name}: {NO_LOSSES}; run:", lossy.line)
-    elif result.unused_option:
-        report.warn(f"warning: {system.name}: {NO_LOSSES}")
     for warning in result.warnings:
         report.warn(f"warning: {system.name}: {warning.shown}")
     lines.add(result.to_json(paths))
@@ -250,29 +245,12 @@ def simulate(
         if failure is not None:
             text = failure.text(report.is_verbose())
             report.prose(f"\n{NO_EXCEPTION}: a counterexample, {failure.length} steps\n{text}")
-        commands = [lossy or next_command(name, result, paths)]
+        commands = [next_command(name, result, paths)]
         if result.capped_runs:
             is_failed = result.worst_violation() is not None  # if so, suggest the replay first
             commands.insert(1 if is_failed else 0, uncapped_command(result, options["radio"]))
         report.print_ending(ending.adding(commands=commands))
     sys.exit(result.exit_code)
-
-
-def lossy_command(result: SimulationResult, given_budget: int | None) -> Command | None:
-    """Return this command line plus the options that `--loss` needs to drop messages.
-
-    Return None if `--loss` is unused or needs no further option.
-    """
-    options = []
-    has_budget = result.unused_option is None
-    if isinstance(result.system, ScenarioSystem):
-        config = result.system.config
-        has_budget = config.scenario.free.losses > 0
-        if config.assume.radio == "reliable":
-            options += ["--radio", "silent"]
-    if not has_budget and not given_budget:
-        options += ["--losses", str(AMPLE_LOSSES)]
-    return again(*options, purpose="to lose messages") if options and result.timing.loss else None
 
 
 def uncapped_command(result: SimulationResult, radio: str | None) -> Command:

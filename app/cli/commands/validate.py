@@ -11,8 +11,8 @@ from roamcheck.app.cli.options.common import (
     common_options,
     load_options,
     refuse,
+    reject_unused,
     set_option,
-    warn_unused,
 )
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker import recordings
@@ -55,6 +55,8 @@ def validate(
     an unfinished run.
     """
     lines = report.JsonLines(json_to)
+    if lines.quiet:
+        reject_unused(["tell"], "with --json -")
     try:
         options = load_options(
             {"protocol": protocol, "readings": readings, "reading": reading}, given
@@ -72,9 +74,7 @@ def validate(
     except RoamcheckError as error:
         lines.add({"logs": logs, "error": str(error)})
         sys.exit(refuse(error))
-    if lines.quiet:
-        warn_unused(["tell"], "with --json -")
-    else:
+    if not lines.quiet:
         for log in result.truncated:
             report.warn(f"note: {log}: skipped its incomplete last line")
         if result.unlogged:

@@ -90,20 +90,17 @@ def given_options(names: Iterable[str]) -> list[str]:
     ]
 
 
-def warn_unused(names: Iterable[str], when: str) -> None:
-    """Print "FLAG has no effect WHEN" for each option in `names` that the user passed.
-
-    Use this only for options that cannot affect a verdict.
-    """
+def reject_unused(names: Iterable[str], when: str) -> None:
+    """Refuse the options in `names`, if the user passed any, since they have no effect `when`."""
     for flag in given_options(names):
-        report.warn(f"warning: {flag} has no effect {when}")
+        report.reject_unused_flag(flag, when)
+
+
+warn_unused = reject_unused  # TRANSITIONAL
 
 
 def reject_options(names: Iterable[str], why: str) -> None:
-    """Raise UsageError, with the reason `why`, if the user passed any option in `names`.
-
-    Use this for options that do not apply, if ignoring them could misreport a verdict.
-    """
+    """Raise UsageError, with the reason `why`, if the user passed any option in `names`."""
     if flags := given_options(names):
         raise UsageError(f"{flags[0]} {why}")
 

@@ -22,6 +22,7 @@ from roamcheck.checker.support.system_memory import resident
 from roamcheck.checker.support.text import escape_controls, format_table, text_width, wrap_lines
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.nodes.errors import UsageError
 
 from .streams import CheckedStream, print_message
 
@@ -55,10 +56,12 @@ def warn(text: str) -> None:
     print_message(text)
 
 
-def warn_with_command(text: str, command: str) -> None:
-    """Print `text` on standard error, then `command` unwrapped, so that it can be pasted."""
-    warn(text)
-    print(f"  {escape_controls(command)}", file=sys.stderr)
+def reject_unused_flag(flag: str, when: str) -> None:
+    """Raise UsageError, since `flag` has no effect `when`. The command `search` only warns."""
+    problem = f"{flag} has no effect {when}"
+    if click.get_current_context().command.name != "search":
+        raise UsageError(problem)
+    warn(f"warning: {problem}")
 
 
 def remark(text: str) -> None:
@@ -105,11 +108,11 @@ class JsonLines:
     """
 
     def __init__(self, target: str | None) -> None:
-        """Raise FileError now, before any work is done, if the file is not writable."""
+        """Raise RoamcheckError now, before any work is done, if the target cannot be used."""
         self.target = target  # a file, "-" for standard output, or None without `--json`
         self.lines: list[str] = []  # encoded records that are not yet in the file
         if self.quiet and is_verbose():
-            warn("warning: --verbose has no effect with --json -")
+            reject_unused_flag("--verbose", "with --json -")
         if target not in (None, "-"):
             require_writable_file(Path(str(target)))
             # The results go to the file, so a closed standard output must not end the command.

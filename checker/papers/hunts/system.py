@@ -35,6 +35,9 @@ class HuntSystem(ScenarioSystem):
     def why_not_applicable(self) -> None:
         return None  # `make_hunt` has refused what the protocol cannot run
 
+    def unasked(self, vacuous: set[str]) -> Collection[str]:
+        return ()  # the runs have events, although the placeholder in `config` has none
+
     def builder(self) -> NoReturn:
         raise UsageError("a hunt has no single model; use the scenario of one of its findings")
 
@@ -63,9 +66,18 @@ def require_base(hunts: Collection[Hunt]) -> None:
 
 
 def review_mutants(hunts: Iterable[Hunt]) -> None:
-    """Raise MutantError for an unknown `--mutant`, and warn if one cannot affect its protocol."""
-    for name, protocol in dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts):
-        if name is not None and protocol not in protocols_of(mutant_named(name)):
+    """Raise RoamcheckError for a `--mutant` that is unknown, or that affects none of the protocols.
+
+    If it misses only some of a sweep's protocols, warn about each of them.
+    """
+    pairs = dict.fromkeys((hunt.mutant, hunt.config.protocol) for hunt in hunts)
+    for name in dict.fromkeys(mutant for mutant, _ in pairs if mutant is not None):
+        protocols = [protocol for mutant, protocol in pairs if mutant == name]
+        affected = protocols_of(mutant_named(name))
+        missed = [protocol for protocol in protocols if protocol not in affected]
+        if missed == protocols:
+            raise UsageError(f"--mutant {name} has no effect on {' or '.join(missed)}")
+        for protocol in missed:
             LOG.warning("warning: --mutant %s has no effect on %s", name, protocol)
 
 

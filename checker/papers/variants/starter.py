@@ -15,9 +15,9 @@ from roamcheck.spec.protocols import ALGORITHMS, PROTOCOLS
 
 # A starter varies the first of these protocols that uses its algorithm.
 BASES = ("mft-pubsub", "mft-pubsub-r", "modular", "modular-2016", *PROTOCOLS)
-# The scenario and options of the check that a starter suggests. The unchanged protocol must pass it
-# in strict mode, which rules out most scenarios with a move. It should call as many of the
-# algorithm's functions as a small scenario can.
+# The scenario and options of the check that a starter suggests. The unchanged protocol must pass
+# it, which rules out most scenarios with a move. It should call as many of the algorithm's
+# functions as a small scenario can.
 USUAL_CHECK = "client-to-fresh-partition"
 CHECKS = {
     "alg6_bmig": "broker-migration-publish --world ideal",
@@ -73,7 +73,7 @@ def starter_commands(module: str, file: str) -> tuple[str, str]:
     if module in READINGS:
         options += f" --reading {READINGS[module]}"
     return (
-        f"roamcheck check {CHECKS.get(module, USUAL_CHECK)} {options} --strict",
+        f"roamcheck check {CHECKS.get(module, USUAL_CHECK)} {options}",
         f"roamcheck hunt {options} --regressions --seconds 60",
     )
 

@@ -1,8 +1,9 @@
 """Report which functions of a user's variant of a protocol never ran in a check.
 
-If none ran, the check has tested only the unchanged protocol, and warns of that. Otherwise each
-unused function gets just a note, since few scenarios need them all. `hunts/reach.py` is stricter,
-because random runs can reach every function.
+If none of the edited functions ran, the check has tested only the unchanged protocol, which is a
+doubt. A starter's unchanged copies do not count. Otherwise each unused function gets just a note,
+since few scenarios need them all. `hunts/reach.py` is stricter, because random runs can reach every
+function.
 
 Each model starts with empty caches, so memoization cannot hide a function's first call.
 """
@@ -10,7 +11,7 @@ Each model starts with empty caches, so memoization cannot hide a function's fir
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import partial
+from functools import cached_property, partial
 from types import CodeType
 from typing import Any, NamedTuple, TypeVar, cast
 from weakref import WeakKeyDictionary
@@ -99,9 +100,20 @@ class VariantUsage:
     def uncalled(self) -> list[OwnFunction]:
         return [self.functions[key] for key in self.functions.keys() - self.called()]
 
+    @cached_property
+    def edited(self) -> set[str]:
+        """The keys of the functions that the user has edited or added."""
+        return self.functions.keys() - {".".join(name) for name in self.variant.unedited()}
+
+    def is_untested(self) -> bool:
+        """Return whether the variant has edited functions, and none of them has run."""
+        called = self.called()
+        # If all have run, there is no need to compare their source.
+        return called != self.functions.keys() and bool(self.edited) and not self.edited & called
+
     def warnings(self, remedy: str) -> Iterator[CodedWarning]:
-        if self.functions and not self.called():
-            names = names_of(self.uncalled())
+        if self.is_untested():
+            names = names_of(self.functions[key] for key in self.edited)
             text = f"the variant is untested, since {', '.join(names)} never ran; {remedy}"
             yield CodedWarning(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
 
@@ -123,7 +135,7 @@ class VariantUsage:
             if each.code is None or (each.code.co_filename, each.code.co_firstlineno) not in places
         )
         missed = "did not run in every example" if is_one_example else "never ran"
-        if is_one_example or self.called():
+        if is_one_example or not self.is_untested():
             yield from (Unreached("function", f"the variant's {name} {missed}") for name in names)
 
 

@@ -15,7 +15,7 @@ from inspect import isasyncgenfunction, iscoroutinefunction, isfunction, signatu
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
-from weakref import WeakValueDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from roamcheck.checker.core.loading.factories import SIZE_PARAMETER, other_networks
 from roamcheck.checker.core.loading.projects import FILE_TARGET, Project, model_errors
@@ -65,6 +65,7 @@ class Variant(Fingerprinted):
     project: Project | None = None  # in which its imports are found
     shipped_code: str | None = None  # `code()`, as the sending process computed it
     shipped_set_order: SetOrder | None = None  # `set_order()`, from the sending process
+    shipped_unedited: frozenset[Function] | None = None  # `unedited()`, which needs the source
     # The latest pickle of this variant, by `digest()`.
     pickles: dict[str, Shipment] = field(default_factory=dict, init=False)
 
@@ -103,16 +104,32 @@ class Variant(Fingerprinted):
         bundled = {key: new for key, new in self.replacements.items() if key[0] != OWN}
         names = [name for _, name in bundled]
         if only_edits:
-            from .edits import edit_text
-
-            pairs = {getattr(MODULES[module], name): new for (module, name), new in bundled.items()}
-            names = [edit_text(original, pairs) for original in pairs]
+            names = [*self._edit_texts().values()]
         replaced = ", ".join(filter(None, names))
         added = ", ".join(self.extension.summary())
         parts = [f"{replaced} replaced"] * bool(replaced) + [f"{added} added"] * bool(added)
         is_copy = not self.is_open and bundled == self.replacements
         otherwise = "no function edited" if is_copy else "handlers of its own"
         return f"{self.base} with {' and '.join(parts) or otherwise}"
+
+    def _edit_texts(self) -> dict[Function, str]:
+        """Return where each replacement of a bundled function is edited, or "" for a mere copy."""
+        from .edits import edit_text
+
+        bundled = [key for key in self.replacements if key[0] != OWN]
+        originals = {key: getattr(MODULES[key[0]], key[1]) for key in bundled}
+        pairs = {originals[key]: self.replacements[key] for key in bundled}
+        return {key: edit_text(originals[key], pairs) for key in bundled}
+
+    def unedited(self) -> frozenset[Function]:
+        """Return the functions that are replaced by unchanged copies, as those of a starter are."""
+        if self.shipped_unedited is not None:
+            return self.shipped_unedited
+        code = self.present_code()  # the user may have assigned a constant since the last check
+        if self not in _unedited or _unedited[self][0] != code:
+            texts = self._edit_texts()
+            _unedited[self] = code, frozenset(key for key in texts if not texts[key])
+        return _unedited[self][1]
 
     def code(self) -> str:
         """Return `present_code()`; for a shipped variant, as the sending process computed it."""
@@ -154,6 +171,7 @@ class Variant(Fingerprinted):
             is_symbolic,
             self.definition,
             self.extension.classes,
+            self.unedited,
         )
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -170,7 +188,12 @@ class Variant(Fingerprinted):
         from roamcheck.checker.cluster.pickling import pickle_object
 
         if digest not in self.pickles:
-            local = with_fields(self, shipped_code=self.code(), shipped_set_order=self.set_order())
+            local = with_fields(
+                self,
+                shipped_code=self.code(),
+                shipped_set_order=self.set_order(),
+                shipped_unedited=self.unedited(),
+            )
             fields = {key: value for key, value in vars(local).items() if key != "pickles"}
             self.pickles.clear()
             token = _is_shipping.set(True)
@@ -185,6 +208,8 @@ class Variant(Fingerprinted):
         return restore_variant, (digest, pickled)
 
 
+# Each variant's `unedited()`, after its `present_code()` then. A sweep asks for each scenario.
+_unedited: WeakKeyDictionary[Variant, tuple[str, frozenset[Function]]] = WeakKeyDictionary()
 # The variants that this process has pickled. Each lives as long as the variant it was made from.
 _sent: WeakValueDictionary[str, Variant] = WeakValueDictionary()
 # A cache, since every job of a sweep brings its variant. Each has its hash from when it arrived.

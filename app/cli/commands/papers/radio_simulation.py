@@ -117,20 +117,23 @@ def parse_parameters(
 
 
 def warn_about_parameters(overrides: Mapping[str, str]) -> None:
-    """Warn about each valid `--set` parameter that is ignored, or that silences the radio."""
+    """Warn about a `--set` parameter that is gone, or that silences the radio.
+
+    Raises UsageError for a parameter that lacks the one it modifies.
+    """
     for name in sorted(REMOVED.keys() & overrides.keys()):
         report.warn(f"warning: --set {name} is ignored; {REMOVED[name]}")
     world, _ = parse_parameters(overrides, "aodv")  # "aodv" accepts every parameter
     if "skew" in overrides and not world.shadow:
-        report.warn("warning: --set skew has no effect without --set shadow")
+        raise UsageError("--set skew has no effect without --set shadow")
     if world.hears < world.noise:
         report.warn("warning: `hears` is below `noise`, so no node ever finds the channel idle")
 
 
-def warn_unused_by_aodv(overrides: Mapping[str, str]) -> None:
-    """Warn about each `--set` parameter that only the publish/subscribe protocols read."""
-    for name in sorted(PUBSUB_ONLY.intersection(overrides)):
-        report.warn(f"warning: --set {name} has no effect on aodv")
+def reject_unused_by_aodv(overrides: Mapping[str, str]) -> None:
+    """Raise UsageError for a `--set` parameter that only the publish/subscribe protocols read."""
+    if names := PUBSUB_ONLY.intersection(overrides):
+        raise UsageError(f"--set {min(names)} has no effect on aodv")
 
 
 def inapplicable_readings(protocol: str) -> dict[str, str]:
@@ -141,12 +144,19 @@ def inapplicable_readings(protocol: str) -> dict[str, str]:
     return {r.name: r.printed for r in READINGS if not r.applies_to(protocol, by_messages=True)}
 
 
-def warn_unused_readings(protocols: Iterable[str], overrides: Mapping[str, str]) -> None:
-    """Warn about each `--reading` that the radio or one of the protocols does not read."""
-    for name in sorted(SCENARIO_READINGS.intersection(overrides)):
-        report.warn(f"warning: --reading {name} has no effect on the radio simulation")
-    for protocol in sorted(set(protocols) - {"aodv"}):
-        for name in sorted(inapplicable_readings(protocol).keys() & overrides.keys()):
+def reject_unused_readings(protocols: Iterable[str], overrides: Mapping[str, str]) -> None:
+    """Raise UsageError for a `--reading` that the radio does not read, or none of the protocols.
+
+    If only some of the protocols lack the reading, warn about each of them.
+    """
+    if names := SCENARIO_READINGS.intersection(overrides):
+        raise UsageError(f"--reading {min(names)} has no effect on the radio simulation")
+    readers = sorted(set(protocols) - {"aodv"})
+    for name in sorted(overrides):
+        lacking = [each for each in readers if name in inapplicable_readings(each)]
+        if lacking == readers:
+            raise UsageError(f"--reading {name} has no effect on {' or '.join(readers) or 'aodv'}")
+        for protocol in lacking:
             report.warn(f"warning: --reading {name} has no effect on {protocol}")
 
 

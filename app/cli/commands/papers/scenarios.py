@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from roamcheck.app.cli.options.common import common_options, refuse, warn_unused
+from roamcheck.app.cli.options.common import common_options, refuse, reject_unused
 from roamcheck.app.cli.options.flags import field_values, flags_of
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.loader import require_scenario
@@ -59,7 +59,7 @@ def scenarios_group(
         list_all(sizes, out, json_to)  # exits
     elif context.invoked_subcommand is None:
         raise click.UsageError("expected a subcommand (list, show or validate) or --enumerate")
-    warn_unused(context.params, f"before `{context.invoked_subcommand}`")
+    reject_unused(context.params, f"before `{context.invoked_subcommand}`")
 
 
 @scenarios_group.command("list", hidden=True)

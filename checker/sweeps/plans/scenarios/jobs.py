@@ -27,7 +27,6 @@ from roamcheck.nodes.errors import UsageError
 from .worker import ScenarioChecker, ScenarioInput
 
 LOG = logging.getLogger("roamcheck")
-NO_BUDGET = "warning: --radio %s loses nothing unless a scenario has its own losses; write %s:1"
 SECONDS_PER_JOB = 0.01
 SECONDS_PER_STATE = 3e-5
 
@@ -100,9 +99,6 @@ def plan_scenarios(
     limits.validate()
     require_unassigned()
     axes = replace(axes, protocols=load_protocols(axes.protocols))
-    for radio in axes.radios:
-        if radio is not None and radio.losses is None:
-            LOG.warning(NO_BUDGET, radio, radio)
     keys: dict[str, None] = {}  # an ordered set
     warnings: dict[str, None] = {}
 

@@ -100,7 +100,7 @@ def validate(losses: Sequence[Loss], options: EngineOptions) -> None:
         validate_loss(loss)
     options.validate("tabled")
     accepted_labels(options.accept)
-    for name in (each.name for each in fields(options) if each.name not in (*OPTIONS, "warn_only")):
+    for name in (each.name for each in fields(options) if each.name not in OPTIONS):
         if getattr(options, name) != getattr(EngineOptions(), name):
             raise UsageError(f"probability takes no {name}; it takes {', '.join(OPTIONS)}")
     if not native.is_built():

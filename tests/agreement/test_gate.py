@@ -132,7 +132,7 @@ class Row(NamedTuple):
             f"--{names.get(name, name).replace('_', '-')}={value}"
             for name, value in self.options.items()
         )
-        return [verb, *filter(None, [self.model]), *flags, "--strict"]
+        return [verb, *filter(None, [self.model]), *flags]
 
 
 def check(name, code, **options):
@@ -199,15 +199,10 @@ def in_folder(folder, monkeypatch):
 
 def passes_in_pytest(fixture, row):
     try:
-        fixture(row.model, strict=True, **row.options).holds()
+        fixture(row.model, **row.options).holds()
     except pytest.fail.Exception:
         return False
     return True
-
-
-def report_of(row, out):
-    accept = [f"--accept={row.options['accept']}"] if "accept" in row.options else []
-    return command("report", out, "--master=none", "--strict", *accept)
 
 
 @pytest.mark.parametrize("name", TABLE)
@@ -215,10 +210,10 @@ def test_all_five_ways_agree(name, roamcheck, tmp_path):
     row = TABLE[name]
     done = command(*row.words(row.verb), "--workers=1")
     swept = command(*row.words("sweep"), "--master=none", "--out", tmp_path / "rows")
-    reported = report_of(row, tmp_path / "rows")
+    reported = command("report", tmp_path / "rows", "--master=none")
     codes = {
         "command": done.returncode,
-        "python": getattr(api, row.verb)(row.model, strict=True, **row.options).exit_code,
+        "python": getattr(api, row.verb)(row.model, **row.options).exit_code,
         "sweep": swept.returncode,
         "report": reported.returncode,
     }
@@ -239,9 +234,9 @@ def test_all_five_ways_agree(name, roamcheck, tmp_path):
 def test_pytest_blames_no_property_for_the_warning_of_a_hunt(roamcheck):
     row = TABLE["hunt-warned"]
     with pytest.raises(pytest.fail.Exception) as failure:
-        roamcheck(row.model, strict=True, **row.options).holds()
+        roamcheck(row.model, **row.options).holds()
     headline = str(failure.value).splitlines()[0]
-    assert headline.endswith(": not passed: strict: the hunt has given a warning (unused-stub)")
+    assert headline.endswith(": not passed: the hunt has left a doubt (unused-stub)")
     assert "informed" not in headline
 
 
@@ -251,7 +246,7 @@ def test_real_spark_agrees_and_its_rows_can_be_judged_again(tmp_path):
     done = subprocess.run([sys.executable, "-m", "roamcheck", *words], capture_output=True)
     assert done.returncode == 3, done
     assert b"[undeliverable-message]" in done.stderr
-    assert report_of(TABLE["brokers-accepted"], tmp_path / "rows").returncode == 0
+    assert command("report", tmp_path / "rows", "--accept=undeliverable-message").returncode == 0
 
 
 @pytest.mark.parametrize("name", [name for name in TABLE if name.endswith(("vacuous", "warned"))])

@@ -1,4 +1,4 @@
-"""No entrance passes strict mode unless it has judged what it was asked to.
+"""No entrance passes unless it has judged what it was asked to.
 
 Each row of `WAYS` is a way to judge nothing. It goes through every entrance, and so does its
 control, which differs only in what lets the property be judged.
@@ -116,6 +116,26 @@ WAYS = {
     "no run within the bounds": Way("check", model("out_of_bounds"), JUDGED),
     "no run within the bounds, hunt": Way("hunt", model("out_of_bounds") | GRAPHS, JUDGED),
 }
+# These verbs have no sweep and no marker.
+CHANCES = {"at_most": 0.5}
+COMPARED = {"target": MIGRATING["protocol"], "brokers": 3, "seeds": 4, "scenarios": "owed.toml"}
+REPAIR = {"target": "mft-pubsub-r", "properties": ["well-formed"]}
+OTHER_WAYS = {
+    "no trigger, probability": Way(
+        "probability", model("untriggered") | CHANCES, JUDGED, ("vacuous",)
+    ),
+    "no event, probability": Way(
+        "probability", scenario("unpublished") | CHANCES, OWED, ("vacuous",)
+    ),
+    "no route, proof": Way("prove", model("routeless"), JUDGED, ("no-hop",)),
+    "no proof applies": Way("prove", REPAIR | {"properties": ["no-hop-cycle"]}, REPAIR),
+    "one proof does not apply": Way(
+        "prove", REPAIR | {"properties": ["well-formed", "no-hop-cycle"]}, REPAIR
+    ),
+    "an unused variant, comparison": Way(
+        "compare", COMPARED | {"brokers": 1}, COMPARED, ("unused-function",)
+    ),
+}
 TESTS = """
 import pytest
 
@@ -142,7 +162,7 @@ def words(verb, target, options):
     names = {"properties": "property", "params": "set"}
     if verb == "sweep":
         names["examples"] = "seeds"
-    yield from (verb, *filter(None, [target]), "--strict")
+    yield from (verb, *filter(None, [target]))
     for name, given in options.items():
         values = given if isinstance(given, list | tuple) else [given]
         if isinstance(given, dict):
@@ -151,17 +171,16 @@ def words(verb, target, options):
 
 
 def passing_entrances(out, verb, target=None, **options):
-    """Return whether each entrance passes in strict mode."""
-    accepts = [f"--accept={each}" for each in options.get("accept", ())]
+    """Return whether each entrance passes."""
     commands = {
         verb: command(*words(verb, target, options), "--workers=1"),
         "sweep": command(*words("sweep", target, options), "--master=none", "--out", out),
-        "report": command("report", out, "--master=none", "--strict", *accepts),
+        "report": command("report", out, "--master=none"),
     }
     for done in commands.values():
         assert Word(closing(done.stdout).word).exit_code == done.returncode, done
     passes = {name: done.returncode == 0 for name, done in commands.items()}
-    result = getattr(api, verb)(target, strict=True, **options)
+    result = getattr(api, verb)(target, **options)
     assert result.exit_code == commands[verb].returncode
     passes |= {"Python": result.ok, "passes_strict": result.passes_strict}
     return passes | passing_tests(f"test_{out}.py", TESTS.format(target=target, options=options))
@@ -177,7 +196,7 @@ def passing_tests(name, source):
 
     Path(name).write_text(source)
     unused = [f"-pno:{each}" for each in ("cacheprovider", "xdist", "hypothesispytest", "timeout")]
-    pytest.main([name, "--roamcheck-strict", "--import-mode=importlib", *unused], [Recorder()])
+    pytest.main([name, "--import-mode=importlib", *unused], [Recorder()])
     del sys.modules[Path(name).stem]
     return passes
 
@@ -197,18 +216,45 @@ def test_only_a_judgement_or_an_accepted_warning_passes(name):
         assert passing_entrances("accepted", way.verb, **options) == everywhere | markers
 
 
+def exit_codes(out, verb, target, **options):
+    """Return the exit codes of the command, and of its twin in Python if it has one."""
+    stored = {"out": out} if verb == "compare" else {}
+    done = command(*words(verb, target, options | stored))
+    assert Word(closing(done.stdout).word).exit_code == done.returncode, done
+    if verb == "compare":
+        return {done.returncode, api.compare(target, out=f"{out}.2", **options).exit_code}
+    if verb == "probability":
+        at_most = options.pop("at_most")
+        loaded = {name: options.pop(name) for name in ("protocol", "params") if name in options}
+        result = api.probability(api.load(target, **loaded), **options)
+        return {done.returncode, result.exit_code(at_most)}
+    if target == REPAIR["target"]:
+        return {done.returncode}
+    return {done.returncode, api.prove(target, **options).exit_code}
+
+
+@pytest.mark.parametrize("name", OTHER_WAYS)
+def test_comparisons_proofs_and_probabilities_have_the_same_gate(name):
+    way = OTHER_WAYS[name]
+    assert exit_codes("unjudged", way.verb, **way.options) == {3}
+    assert exit_codes("control", way.verb, **way.options | way.control) == {0}
+    if way.accept:
+        assert exit_codes("accepted", way.verb, **way.options, accept=way.accept) == {0}
+
+
 @pytest.mark.parametrize("verb", ["check", "sweep"])
 def test_one_scenario_that_applies_is_enough(verb):
     def exit_code(out, *arguments):
         stored = ["--master=none", "--out", out] if verb == "sweep" else []
         return command(verb, *arguments, "--protocol=mft-pubsub-r", *stored).returncode
 
-    assert exit_code("one", "declined.toml", "owed.toml", "--strict") == 0
-    assert exit_code("lenient", "declined.toml") == 0
+    assert exit_code("one", "declined.toml", "owed.toml") == 0
+    assert exit_code("none", "declined.toml") == 3
+    assert exit_code("lenient", "declined.toml", "--no-strict") == 3
 
 
 @pytest.mark.parametrize(("protocols", "code"), [(["all"], 0), (["mft-pubsub", "mft-pubsub-r"], 3)])
-def test_a_strict_sweep_checks_each_protocol_that_it_names(protocols, code):
+def test_a_sweep_checks_each_protocol_that_it_names(protocols, code):
     options = {"protocol": protocols, "properties": "no-phantom", "master": "none", "out": "rows"}
     done = command(*words("sweep", "declined.toml", options))
     assert done.returncode == code

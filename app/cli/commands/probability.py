@@ -5,11 +5,17 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any
 
 import click
 
-from roamcheck.app.cli.options.common import CONFIG, common_options, load_target, set_option
+from roamcheck.app.cli.options.common import (
+    CONFIG,
+    common_options,
+    load_target,
+    reject_unused,
+    set_option,
+)
 from roamcheck.app.cli.options.flags import ByteSize, flags_of, verbose_option
 from roamcheck.app.cli.reporter import Reporter
 from roamcheck.app.cli.terminal import report
@@ -23,15 +29,11 @@ from roamcheck.checker.questions.checks import Check
 from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.checker.support.facts import Fact, as_fact
 from roamcheck.checker.support.options import EngineOptions
-from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command, Ending
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.support.percentages import parse_rate
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
-
-if TYPE_CHECKING:
-    from roamcheck.checker.papers.system import ScenarioSystem
 
 LIMITS = ("max_states", "max_depth", "max_memory")
 RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of losses"
@@ -142,6 +144,8 @@ def probability(
         raise UsageError("--radio reliable conflicts with --loss; write --loss 0")
     if ":" in (options["radio"] or ""):
         raise UsageError(f"--radio {options['radio']} {RATES_REPLACE_LOSSES}")
+    if at_most is None:
+        reject_unused(["strict", "accept"], "without --at-most")
     if plot is not None:
         if len(targets) * len(worlds) > 1:
             raise UsageError("--plot needs a single MODEL in a single world")
@@ -218,9 +222,6 @@ def next_commands(target: str, table: ProbabilityTable) -> Iterator[Command]:
     flags = given_words("given", "world", "mutant", *CONFIG)
     if outcome is ExitCode.VIOLATED and name in result.needed_losses:
         losses = result.needed_losses[name]
-        # Pass --radio too: by default a scenario's radio loses nothing, whatever --losses says.
-        if losses and not takes_params(target) and not given_words("radio"):
-            flags += ["--radio", cast("ScenarioSystem", result.system).config.assume.radio]
         flags += ["--losses", str(losses), "--first"]
         yield Command.of("check", target, *flags, purpose="to look for a violating run")
     elif outcome is ExitCode.UNDECIDED and not result.stats.complete and given_words(*LIMITS):

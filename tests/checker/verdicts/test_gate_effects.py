@@ -1,41 +1,35 @@
-"""Which properties a warning keeps from passing, for each effect that its code can have."""
+"""Which properties a warning keeps from passing."""
 
 import pytest
 
-from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.gate import ABOUT_ONE_PROPERTY, Gate
 from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
+from roamcheck.nodes.warning_labels import UNFINISHED
 
-EVERYTHING = {"its subject", "another property", "a reached goal", "a hunt"}
-OBJECTED = {
-    Effect.INFORMS: set(),
-    Effect.FAILS_HUNTS: {"a hunt"},
-    Effect.FAILS_SUBJECT: {"its subject", "a hunt"},
-    Effect.FAILS: EVERYTHING - {"a reached goal"},
-    Effect.FAILS_GOALS: EVERYTHING,
-    Effect.BLOCKS: EVERYTHING - {"a reached goal"},
-}
+PROPERTIES = {"p", "q", "p leads to r"}
 
 
-def objected(warning, *accept):
-    gate = Gate(is_strict=True, accept=accept)
-    objections = {
-        "its subject": gate.objections_to("p", [warning]),
-        "another property": gate.objections_to("q", [warning]),
-        "a reached goal": gate.objections_to("q", [warning], is_goal=True),
-        "a hunt": Gate(is_strict=True, accept=accept, is_hunt=True).objections([warning]),
-    }
-    return {what for what, warnings in objections.items() if warnings}
+def objected(warning, *accept, strict=True):
+    gate = Gate(accept, accepts_all=not strict)
+    return {name for name in PROPERTIES if gate.objections_to(name, [warning], PROPERTIES)}
 
 
-@pytest.mark.parametrize("effect", Effect)
-def test_an_effect_fails_its_properties_until_it_is_accepted(effect):
-    code = next(each for each in Code if each.effect is effect)
-    warning = CodedWarning(code, "a warning", "p")
-    expected = OBJECTED[effect]
-    assert objected(warning) == objected(warning, f"{code}:q") == expected
-    remaining = expected if effect is Effect.BLOCKS else set()
-    assert objected(warning, code) == objected(warning, f"{code}:p") == remaining
+@pytest.mark.parametrize("code", Code)
+def test_a_doubt_fails_its_properties_until_it_is_accepted(code):
+    warning = CodedWarning(code, "a warning", "q")
+    expected = {"q"} if code in ABOUT_ONE_PROPERTY else PROPERTIES
+    if code.effect is Effect.NOTE:
+        expected = set()
+    assert objected(warning) == objected(warning, f"{code}:p") == expected
+    remaining = expected if code in UNFINISHED else set()
+    assert objected(warning, code) == objected(warning, f"{code}:q") == remaining
+    assert objected(warning, strict=False) == remaining
 
 
-def test_a_warning_without_a_subject_concerns_every_property():
-    assert objected(CodedWarning(Code.VACUOUS, "a warning")) == EVERYTHING
+@pytest.mark.parametrize("subject", [None, "helper"])
+def test_a_doubt_that_names_no_property_concerns_all(subject):
+    assert objected(CodedWarning(Code.BLIND_PROPERTY, "a warning", subject)) == PROPERTIES
+
+
+def test_a_doubt_about_a_function_concerns_the_pair_that_uses_it():
+    assert objected(CodedWarning(Code.BLIND_PROPERTY, "a warning", "p")) == {"p", "p leads to r"}

@@ -4,7 +4,7 @@ import pytest
 
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.gate import Gate, short_warning
-from roamcheck.nodes.warning_codes import Code, CodedWarning, Effect
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 VACUOUS = CodedWarning(Code.VACUOUS, "p is never tested", "p")
 MISTAKE = CodedWarning(Code.UNUSED_HANDLER, "on_ping never runs")
@@ -64,9 +64,7 @@ def test_a_cut_keeps_the_words_on_both_sides_of_its_gap():
 
 
 def test_no_advice_is_given_if_nothing_objects_or_nothing_would_help():
-    blocking = CodedWarning(
-        next(code for code in Code if code.effect is Effect.BLOCKS), "no verdict"
-    )
-    gate = Gate(is_strict=True)
+    blocking = CodedWarning(Code.FAILED_AUDIT, "no verdict")
+    gate = Gate()
     assert gate.advice([]) == gate.advice([VACUOUS, blocking]) == []
     assert len(gate.advice([VACUOUS])) == 2

@@ -89,16 +89,16 @@ CUT_OFF = 'worker.receive for "lease" was cut off by capacity=1 every time that 
 @on_every_engine
 @pytest.mark.parametrize("worker", [Worker, FrozenWorker])
 def test_handler_is_cut_off_for_one_kind_of_message(worker, options):
-    result = check(queue(worker=worker), **options)
+    result = check(queue(worker=worker), accept="tight-bound", **options)
     assert result.ok
     [entry] = [entry for entry in result.unreached if entry.is_vacuous]
     assert (entry.text, entry.line) == (CUT_OFF, worker.receive.__code__.co_firstlineno)
 
 
-def test_cut_off_handler_warns_and_fails_in_strict_mode(roamcheck):
+def test_cut_off_handler_is_a_doubt(roamcheck):
     with pytest.warns(RoamcheckWarning, match='for "lease" was cut off'):
-        roamcheck(queue()).holds("not_done")
-    assert check(queue(), strict=True)["not_done"].undecided
+        roamcheck(queue(), strict=False).holds("not_done")
+    assert check(queue())["not_done"].undecided
 
 
 class Greeter(Node):

@@ -1,6 +1,6 @@
 """Models that can pass without a judgement. With `judged=True`, each one is judged and passes."""
 
-from roamcheck import LATER, Network, Node, pubsub, variant
+from roamcheck import LATER, Network, Node, acyclic, pubsub, variant
 from roamcheck.spec.repaired import mftr_alg4_links as links
 
 LINE = {"a": ["b"], "b": ["a"]}
@@ -47,6 +47,30 @@ def untriggered(graph=LINE, judged=False):
 
 def out_of_bounds(graph=LINE, judged=False):
     return flood(graph, eventually_always=[informed], constraint=None if judged else silent)
+
+
+class Router(Node):
+    def __init__(self, near, is_root):
+        self.near = sorted(near)
+        self.distance = 0 if is_root else 9
+        self.via = None
+
+    def start(self):
+        self.broadcast(self.near, self.distance)
+
+    def receive(self, sender, distance):
+        if distance + 1 < self.distance:
+            self.distance, self.via = distance + 1, sender
+
+
+@acyclic
+def loop_free(router):
+    return router.via
+
+
+def routeless(graph=LINE, judged=False):
+    routers = {name: Router(graph[name], judged and name == min(graph)) for name in graph}
+    return Network(routers, graph, always=[loop_free])
 
 
 class Direct(pubsub.Broker):

@@ -18,8 +18,8 @@ from roamcheck.app.cli.options.common import (
     parse_assignments,
     refuse,
     reject_options,
+    reject_unused,
     set_option,
-    warn_unused,
 )
 from roamcheck.app.cli.options.flags import flags_of, verbose_option
 from roamcheck.app.cli.reporter import Reporter
@@ -170,7 +170,7 @@ def prove(
         if scenario is not None:
             for target in (*filterfalse(FILE_TARGET.fullmatch, protocols), scenario):
                 loader.require_scenario(target, "prove --filters")
-            warn_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
+            reject_unused([*options, *(["protocols"] if protocols else [])], "with --filters")
         require_z3("prove")
         code = (
             compare_filters(scenario, lines)
@@ -211,7 +211,7 @@ def prove_all(
     names = options["properties"] or None
     has_theorem = names is None or not THEOREMS.keys().isdisjoint(names)
     if not has_theorem or REPAIRED not in [name for name, _ in chosen]:
-        warn_unused(["all_scenarios"], "without a proof for any number of brokers")
+        reject_unused(["all_scenarios"], "without a proof for any number of brokers")
     started = time.monotonic()
     proofs = []
     interrupted = False
@@ -355,8 +355,6 @@ def compare_filters(name: str, lines: report.JsonLines) -> ExitCode:
 
     scenario = load_scenario(name)
     results = list(relations(dict(scenario.filters)))
-    if not results and not lines.quiet:
-        warn_unused(["json_to"], "without filters to compare")
     for relation in results:
         lines.add({"scenario": scenario.name, **relation.as_record()})
     if not lines.quiet:

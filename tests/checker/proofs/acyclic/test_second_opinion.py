@@ -91,7 +91,7 @@ def test_a_large_default_network_is_hunted(write):
     ids=str,
 )
 def test_a_right_proof_says_what_was_tried(write, parts):
-    result = prove(write(**parts), strict=True)
+    result = prove(write(**parts))
     assert result.ok
     assert "tested no loop in" in closing(str(result)).text
 
@@ -106,23 +106,20 @@ def test_the_hunt_runs_on_the_given_map(write, tmp_path, request):
         Checker(request.node)(model, graph="site.txt").proved()
 
 
-def test_an_exception_fails_only_strict_mode(write, request, monkeypatch):
+def test_an_exception_undoes_a_proof(write, request):
     model = write("self.typo")
-    block = closing(str(prove(model)))
-    assert block.word == "PASSED"
-    assert "would fail strict=True" in block.text
-    done = command("prove", model, "--strict", "--traces", "kept", "--json", "-")
+    assert not prove(model, strict=False)
+    done = command("prove", model, "--traces", "kept", "--json", "-")
     assert done.returncode == 3
     trace = json.loads(done.stdout)["exception_trace"]
     assert "typo" in command("replay", trace, "--model", model).stdout
-    monkeypatch.setattr(request.config.option, "roamcheck_strict", True)
     with pytest.raises(pytest.fail.Exception, match="typo"):
         Checker(request.node)(model).proved()
 
 
 def test_an_exception_without_a_run_comes_with_advice(write, monkeypatch):
     answer(monkeypatch, answer=PROVED, raising=("KeyError in receive",))
-    result = prove(write(), strict=True)
+    result = prove(write())
     assert result.exit_code == 3
     assert "if none can" in str(result)
 
@@ -131,10 +128,10 @@ def test_an_exception_without_a_run_comes_with_advice(write, monkeypatch):
 def test_only_an_exception_without_a_run_can_be_accepted(write, monkeypatch, request, bug, code):
     answer(monkeypatch, answer=PROVED, raising=("KeyError in receive",))
     model = write(bug)
-    assert prove(model, strict=True, accept="may-raise:loop_free").exit_code == code
-    assert command("prove", model, "--strict", "--accept", "may-raise").returncode == code
+    assert prove(model, accept="may-raise:loop_free").exit_code == code
+    assert command("prove", model, "--accept", "may-raise").returncode == code
     with pytest.raises(pytest.fail.Exception) if code else nullcontext():
-        Checker(request.node)(model, strict=True, accept="may-raise").proved()
+        Checker(request.node)(model, accept="may-raise").proved()
 
 
 def test_a_loop_comes_before_the_explanation(write, monkeypatch):

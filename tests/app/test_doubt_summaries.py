@@ -1,4 +1,4 @@
-"""A summary says that a pass would fail `--strict` if, and only if, it would."""
+"""A summary and its JSON say which doubts were refused, and which were accepted."""
 
 import json
 from pathlib import Path
@@ -32,7 +32,6 @@ def protocol(vacuous=True):
     nodes = {"a": Peer(), "b": Peer()}
     return Network(nodes, [("a", "b")], leads_to=[(premise, is_greeted)])
 """
-DOUBT = "would fail --strict"
 
 
 @pytest.fixture(autouse=True)
@@ -48,50 +47,35 @@ def output(command):
 
 
 @pytest.mark.parametrize("is_vacuous", [True, False])
-@pytest.mark.parametrize(
-    "command", ["check", "check --world both", "probability", "probability --at-most 0.1"]
-)
-def test_summary_and_json_agree_with_strict_mode(command, is_vacuous):
-    target = f"model.py --set vacuous={is_vacuous}"
-    assert roamcheck("check", *target.split(), "--strict").returncode == 3 * is_vacuous
-    assert (DOUBT in output(f"{command} {target}")) is is_vacuous
-    lines = roamcheck(*f"{command} {target} --json -".split()).stdout.splitlines()
+@pytest.mark.parametrize("command", ["check", "check --world both", "probability --at-most 0.1"])
+def test_summary_and_json_name_the_doubt(command, is_vacuous):
+    command += f" model.py --set vacuous={is_vacuous}"
+    done = roamcheck(*command.split())
+    assert done.returncode == 3 * is_vacuous
+    assert ("NOT PASSED  [vacuous]" in done.stdout) is is_vacuous
+    assert ("accepted vacuous:" in output(f"{command} --no-strict")) is is_vacuous
+    lines = roamcheck(*f"{command} --no-strict --json -".split()).stdout.splitlines()
     assert {json.loads(line)["passes_strict"] for line in lines} == {not is_vacuous}
 
 
+def test_a_measured_probability_only_lists_its_doubts():
+    assert "warnings vacuous" in output("probability model.py")
+    assert roamcheck("probability", "model.py", "--accept=vacuous").returncode == 2
+
+
 @pytest.mark.parametrize(
-    ("arguments", "printed"),
-    [
-        ("model.py --set vacuous=true,false", f"passed, but {DOUBT}: vacuous=true "),
-        ("model.py --set vacuous=true,false --loss 0.1", f"but 1 of those {DOUBT}"),
-        ("publisher-roams two-brokers-subscribe", f"pass, but {DOUBT} 1"),
-    ],
+    ("events", "option", "code"), [(0, "", 0), (0, "delivered", 3), (1, "delivered", 0)]
 )
-def test_sweep_and_its_report_count_the_doubtful_passes(arguments, printed, tmp_path):
-    assert printed in output(f"sweep {arguments} --out results --master none")
-    assert f"but 1 of those {DOUBT}" in output("report results -v --html report.html")
-    assert DOUBT in output("report results")
-    assert DOUBT in (tmp_path / "report.html").read_text()
-
-
-@pytest.mark.parametrize("events", [0, 1])
-def test_an_enumeration_counts_the_vacuous_passes_that_strict_mode_refuses(events, tmp_path):
+def test_an_enumeration_agrees_with_the_checks_of_its_scenarios(events, option, code, tmp_path):
     sizes = f"--enumerate --brokers 2 --moves 0 --publishers {events} --events {events}"
+    asked = [f"--property={option}"] if option else []
     output(f"scenarios {sizes} --out saved")
-    codes = [roamcheck("check", file, "--strict").returncode for file in tmp_path.glob("saved/*")]
-    summary = output(f"check {sizes}")
-    if events:
-        assert set(codes) == {0}
-        assert "vacuous" not in summary
-    else:
-        assert set(codes) == {3}
-        assert f"{len(codes)} scenarios with vacuous" in summary
-    assert {roamcheck("check", *sizes.split(), "--strict").returncode} == set(codes)
-    assert (DOUBT in summary) == (not events)
+    codes = {roamcheck("check", file, *asked).returncode for file in tmp_path.glob("saved/*.toml")}
+    assert codes == {roamcheck("check", *sizes.split(), *asked).returncode} == {code}
 
 
 def test_an_enumeration_refuses_only_a_property_that_no_scenario_tests():
-    words = ["check", "--enumerate", "--brokers=2", "--moves=1", "--kinds=unsubscribe", "--strict"]
+    words = ["check", "--enumerate", "--brokers=2", "--moves=1", "--kinds=unsubscribe"]
     refused = roamcheck(*words, "--json=out.json")
     assert refused.returncode == 3
     assert "NOT PASSED  [vacuous]" in refused.stdout
@@ -112,5 +96,5 @@ def test_an_enumeration_refuses_only_a_property_that_no_scenario_tests():
         ("--brokers 2 --moves 0 --accept vacous", 2),
     ],
 )
-def test_a_strict_enumeration_must_judge_something_and_know_its_codes(options, code):
-    assert roamcheck("check", "--enumerate", "--strict", *options.split()).returncode == code
+def test_an_enumeration_must_judge_something_and_know_its_codes(options, code):
+    assert roamcheck("check", "--enumerate", *options.split()).returncode == code

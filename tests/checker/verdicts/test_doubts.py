@@ -1,4 +1,4 @@
-"""`--strict` withholds a `holds` that is vacuous, or subject to a known hole."""
+"""A doubt withholds a `holds` that is vacuous, or subject to a known hole."""
 
 import pytest
 
@@ -38,13 +38,13 @@ def network(**keywords):
 
 
 def test_unreached_line_alone_passes():
-    assert check(network(always=[small]), strict=True).ok
+    assert check(network(always=[small])).ok
 
 
 def test_vacuous_property_is_unknown_and_the_others_hold():
     net = network(always=[small], leads_to=[(never, zero)])
-    assert check(net).ok
-    result = check(net, strict=True)
+    assert check(net, strict=False).ok
+    result = check(net)
     assert result.exit_code is ExitCode.UNDECIDED
     assert [prop.status for prop in result.properties.values()] == ["holds", "unknown"]
 
@@ -52,8 +52,8 @@ def test_vacuous_property_is_unknown_and_the_others_hold():
 @pytest.mark.parametrize("always", [[], [small]], ids=["no properties", "an invariant"])
 def test_move_that_never_happens_withholds_every_holds(always):
     net = network(always=always, moves=[never_moves])
-    assert check(net).ok
-    result = check(net, strict=True)
+    assert check(net, strict=False).ok
+    result = check(net)
     assert result.exit_code is ExitCode.UNDECIDED
     assert "never happens" in result["no_exception"].reason
 
@@ -70,25 +70,47 @@ def test_move_that_never_happens_withholds_every_holds(always):
 def test_one_move_of_a_bare_kind_is_enough(may, idle):
     nodes = {name: Counter() for name in "abc"}
     net = Network(nodes, [("a", "b"), ("b", "c")], may=may, at_most=1, always=[small])
-    result = check(net, strict=True)
+    result = check(net)
     expected = [f"the move {move} never happens: it is enabled in no state" for move in idle]
     assert [text for text in result.warnings if "move=" not in text] == expected
     assert result.ok == (not idle)
 
 
 def test_violation_is_reported_despite_a_caveat():
-    result = check(network(always=[small, zero], moves=[Tell("a", 1), never_moves]), strict=True)
+    result = check(network(always=[small, zero], moves=[Tell("a", 1), never_moves]))
     assert result.exit_code is ExitCode.VIOLATED
     assert result["small"].undecided
 
 
 def test_pytest_warns_at_the_line_of_the_test(roamcheck):
     with pytest.warns(RoamcheckWarning, match="never happens") as caught:
-        roamcheck(network(always=[small], moves=[never_moves])).holds()
+        roamcheck(network(always=[small], moves=[never_moves]), strict=False).holds()
     assert caught[0].filename == __file__
 
 
 @pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
-def test_pytest_fails_in_strict_mode(roamcheck):
-    with pytest.raises(pytest.fail.Exception, match=r"strict: .*never happens"):
-        roamcheck(network(always=[small], moves=[never_moves]), strict=True).holds()
+def test_pytest_fails_on_a_doubt(roamcheck):
+    with pytest.raises(pytest.fail.Exception, match=r"in doubt: .*never happens"):
+        roamcheck(network(always=[small], moves=[never_moves])).holds()
+
+
+def test_an_assertion_passes_a_property_that_the_doubt_does_not_concern():
+    result = check(network(always=[small], leads_to=[(never, zero)]))
+    assert not result
+    result.assert_holds(small)
+    with pytest.raises(AssertionError, match="NOT PASSED"):
+        result.assert_holds()
+
+
+def test_accepting_every_doubt_lists_them_and_excuses_no_unfinished_search():
+    net = network(always=[small], moves=[Tell("a", "add"), never_moves])
+    result = check(net, strict=False)
+    assert (result.ok, result.passes_strict) == (True, False)
+    assert "accepted   unused-move" in str(result)
+    assert check(net, strict=False, max_states=1).exit_code is ExitCode.UNDECIDED
+
+
+def test_an_assertion_that_names_delivery_needs_an_event():
+    result = check("two-brokers-subscribe").assert_holds()
+    with pytest.raises(AssertionError, match=r"NOT PASSED +\[vacuous\]"):
+        result.assert_holds("delivered")

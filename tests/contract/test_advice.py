@@ -132,7 +132,7 @@ ADVICE = [
     ("simulate m.py:retries --runs 20", 0, "check", 0),
     ("simulate m.py:retries --runs 20 --loss 80%", 0, "--losses 1000", 1),
     ("simulate m.py:retries --runs 20 --loss 80% --losses 1", 0, "--losses 1000", 1),
-    ("simulate m.py:retries --runs 20 --loss 80% --set losses=0", 0, "--losses 1000", 1),
+    ("simulate m.py:retries --runs 20 --loss 80% --set losses=0", 2, "--losses 1000", 1),
     ("simulate m.py:retries --runs 20 --loss 80% --losses 1000", 1, "--traces", 1),
     ("simulate m.py:retries --runs 20 --loss 80% --losses 1000 --traces t", 1, "replay", 0),
 ]

@@ -1,7 +1,7 @@
-"""Every option of the commands that ask no question is applied, refused or warned about.
+"""Every option of the commands that ask no question is applied or refused.
 
 The cases come from click's option lists. A new option needs an example in `VALUES`, and must then
-change what each form of its command does, unless `FORMS` lists it as refused or warned about.
+change what each form of its command does, unless `FORMS` lists it as refused.
 """
 
 import re
@@ -63,7 +63,6 @@ class Form:
     line: str
     kind: str = "scenario"
     refused: str = ""
-    warned: str = ""
     reaches: dict = field(default_factory=dict)  # function -> options that change its arguments
     needs: dict = field(default_factory=dict)  # further arguments -> options that depend on them
     required: str = ""  # options in `line` without which it is refused
@@ -84,10 +83,7 @@ def forms_for_both_inputs(line, scenario=None, network=None, **shared):
         yield Form(line, kind, **entries)
 
 
-LOSSY = {
-    "--radio silent": "losses",
-    "--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats",
-}
+REPEATS = {"--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats"}
 CONSISTENT = {"--events 2": "publishers", "--kinds client-move": "leaders"}
 CONSISTENT["--filters 2"] = "overlapping-filters"
 NODES = f"{CHECKER}.papers.system.ScenarioDeployment.node_configs"
@@ -98,14 +94,14 @@ FORMS = [
         refused="speed periods",
         values="--seconds 0.01",
         needs={"--losses 1": "loss"},
-        scenario={"needs": LOSSY | {"--radio silent": "loss losses"}},
+        scenario={"needs": REPEATS},
     ),
     *forms_for_both_inputs(
         "probability MODEL",
         refused="periods",
         values="--max-memory 1K --radio detected",
         needs={"--loss 0.1,0.2": "plot"},
-        scenario={"needs": {"--protocol mft-pubsub-r --reading acknowledged-links=on": "repeats"}},
+        scenario={"needs": REPEATS},
     ),
     Form(
         f"simulate C2 --seeds 1 {SHORT}",
@@ -125,7 +121,7 @@ FORMS = [
     ),
     Form(
         "report SWEEP --master none",
-        warned="model",
+        refused="model",
         # This sweep has a violation, beside which an accepted warning changes no output.
         reaches={
             SESSION: "master conf",
@@ -192,16 +188,14 @@ FORMS = [
     Form(
         "prove simple-routing --property well-formed",
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2",
-        refused="set peers graph strict accept traces",
-        warned="all-scenarios",
+        refused="set peers graph strict accept traces all-scenarios",
         reaches={
             f"{CHECKER}.papers.proofs.prover.Prover.prove": "reading readings property mutant"
         },
     ),
     Form(
         "prove --filters hot-and-cold",
-        warned=f"{PROTOCOL} property timeout all-scenarios",
-        refused="set peers graph strict accept traces",
+        refused=f"{PROTOCOL} property timeout all-scenarios set peers graph strict accept traces",
         values="--filters MODEL --peers 2",
     ),
     Form(
@@ -300,10 +294,6 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
         assert call(form.line).returncode in (0, 1)
     elif name in form.refused.split():
         assert_refused(call(line + option), f"--{name}")
-    elif name in form.warned.split():
-        result = call(line + option)
-        assert f"warning: --{name} has no effect" in result.stderr
-        assert result.returncode == int(baseline(stored, form.kind, line, None)[0])
     elif name == "debug" and not param.expose_value:
         with patch.object(command_of(form), "callback", side_effect=KeyError):
             assert "Traceback" in call(line + option).stderr
@@ -388,7 +378,15 @@ def test_conflicting_cli_options_are_refused(stored, line, option):
         ("check MODEL --json -", "--tell all"),
         (f"check MODEL --mutant {MUTANT}", "--traces out"),
         (f"check {ENUMERATE} --overlay heartbeat --protocol none", "--events 2"),
-        (f"search MODEL --guide z3 --reach {VALUES['reach']} --json -", "--tell all"),
+        ("check MODEL --json -", "--verbose"),
+        ("check MODEL --json -", "--pages"),
+        ("check MODEL", "--yes"),
+        (f"check {ENUMERATE}", "--open"),
+        ("check --brokers 2", "--unordered"),
+        ("hunt MODEL", "--brokers 2"),
+        ("hunt --brokers 2 --protocol simple-routing", f"--mutant {MUTANT}"),
+        ("sweep --brokers 2 --master none --out out", "--max-states 9"),
+        ("validate LOGS --json -", "--tell"),
         ("simulate MODEL --seeds 1", "--loss 0.5"),
         (f"simulate C2 --seeds 1 {SHORT} --set speed=4", "--speed 9"),
         (
@@ -400,10 +398,30 @@ def test_conflicting_cli_options_are_refused(stored, line, option):
         ("run MODEL --tasks --seeds 1", "--spread 2-4ms"),
         ("replay TRACE --to itf", "--step 1"),
         ("replay TRACE --step 0", "--json out.json"),
-        ("prove --filters MODEL", "--json out.json"),
     ],
 )
-def test_cli_option_overridden_by_another_gives_a_warning(stored, line, option):
-    result = run(stored, "scenario", f"{line} {option}")
-    assert result.returncode in (0, 1, 3), result.stderr
-    assert re.search(f"warning: .*{option.split()[0]}.* has no effect", result.stderr)
+def test_an_option_that_would_have_no_effect_is_refused(stored, line, option):
+    assert_refused(run(stored, "scenario", f"{line} {option}"), option.split()[0])
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "check --brokers 1 --concurrent-moves 1 --engine tabled --overlay abstract",
+        f"check {ENUMERATE} --engine tabled --tell none",
+        "check MODEL --engine reference --workers 1 --json - --tell none",
+        "sweep --brokers 2 --seeds 1 --max-states 0 --master none --out out",
+    ],
+)
+def test_a_value_that_says_what_happens_anyway_is_accepted(stored, line):
+    result = run(stored, "scenario", line)
+    assert (result.returncode in (0, 1, 3), "no effect" in result.stderr) == (True, False)
+
+
+@pytest.mark.parametrize(
+    "option", ["--json - --tell all", "--json - --verbose", f"--mutant {MUTANT} --traces out"]
+)
+def test_search_only_warns_of_an_option_without_effect(stored, option):
+    result = run(stored, "scenario", f"search MODEL --seeds 1 {option}")
+    assert result.returncode in (1, 3)
+    assert "has no effect" in result.stderr

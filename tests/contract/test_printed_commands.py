@@ -63,7 +63,7 @@ def follow_advice(text, folder):
     commands = [*map(shlex.split, re.findall(pattern, text.replace("\\\n", ""), re.MULTILINE))]
     for words in commands:
         done = roamcheck(*words, cwd=folder)
-        assert done.returncode == (0 if words[0] in ("report", "replay") else 1), done
+        assert done.returncode == (0 if words[0] == "replay" else 1), done
     return {words[0] for words in commands}
 
 

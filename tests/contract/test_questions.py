@@ -14,7 +14,6 @@ import roamcheck as api
 from roamcheck.checker.questions.asking import question_from
 from roamcheck.checker.questions.entries import FIXTURE, KINDS, Entry
 from roamcheck.checker.questions.question import COMMAND, PYTHON, SWITCH
-from roamcheck.checker.questions.released import LENIENCIES
 from roamcheck.checker.sweeps.plans.hunts.plan import DEFAULT_SEEDS
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.spec.readings import NAMED_SETS
@@ -61,6 +60,12 @@ UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "ModelDeliverySweep": {"losses"},
     "DeviationSweep": {"seconds"},
 }
+SPELLINGS = [  # of one silent loss
+    {"radio": "silent:1"},
+    {"radio": "silent", "losses": 1},
+    {"radio": "silent"},
+    {"losses": 1},
+]
 VERBS = [verb for verb in KINDS if verb != FIXTURE.verb]
 ENTRIES = [FIXTURE, *(Entry(verb, interface) for verb in VERBS for interface in (COMMAND, PYTHON))]
 
@@ -155,7 +160,7 @@ def example(about):
 
 
 @pytest.mark.parametrize("entry", ENTRIES, ids="-".join)
-def test_the_option_of_another_kind_is_refused_or_warned_about(entry):
+def test_the_option_of_another_kind_is_refused(entry):
     for kind_name, kind in entry.kinds().items():
         _, targets, options = SMALLEST[kind_name]
         if entry.interface != COMMAND and "enumerate" in options:
@@ -173,15 +178,24 @@ def test_the_option_of_another_kind_is_refused_or_warned_about(entry):
             except api.UsageError:
                 continue
             is_own = name in entry.options_of(type(question))
-            is_met = (entry, name) == (FIXTURE, "reduce")  # sampling reduces nothing
-            assert is_own or is_met or question.asked.warnings, (kind_name, name)
+            is_met = (name, example(about)) in question.implied
+            is_ignored = question.asked.is_search and question.asked.warnings
+            assert is_own or is_met or is_ignored, (kind_name, name)
 
 
-def test_the_table_of_released_differences_names_only_what_exists():
+def test_the_exceptions_of_each_kind_name_only_options_that_exist():
     options = {name for entry in ENTRIES for name in entry.options()}
-    for row in LENIENCIES:
-        assert {*row.cases.split()} <= {*SMALLEST, "tabled", "reference", "spark"}
-        assert {*row.warns.split(), *row.allows} <= options
+    for kind in (kind for entry in ENTRIES for kind in entry.kinds().values()):
+        assert {*dict(kind.implied), *kind.ignored_by_search} <= options
+
+
+@pytest.mark.parametrize(
+    ("options", "name"), [({}, "examples"), ({"engine": "hunt"}, "max_states")]
+)
+def test_only_the_default_of_a_suite_may_be_without_effect(options, name):
+    assert question_from(FIXTURE, [NETWORK], options, {name: 5}).asked.unused_defaults == (name,)
+    with pytest.raises(api.UsageError, match=f"{name} does not apply"):
+        question_from(FIXTURE, [NETWORK], options | {name: 5})
 
 
 def test_sizes_beside_a_model_get_a_warning_only_from_the_command(roamcheck):
@@ -198,24 +212,25 @@ def test_check_leaves_the_losses_of_a_python_model_to_load():
         api.check(NETWORK, losses=1)
 
 
-def test_both_spellings_of_a_radio_are_the_same_at_every_interface(roamcheck):
+def test_all_spellings_of_a_radio_are_the_same_at_every_interface(roamcheck):
     digest = api.load(SCENARIO, assumptions={"radio": "silent"}, losses=1).digest()
     assert api.load(SCENARIO, assumptions={"radio": "silent:1"}).digest() == digest
-    for keywords in ({"radio": "silent:1"}, {"radio": "silent", "losses": 1}):
+    for keywords in SPELLINGS:
         assert api.check(SCENARIO, max_states=1, **keywords).system.digest() == digest
         assert roamcheck(SCENARIO, **keywords).system.digest() == digest
         flags = [f"--{name}={value}" for name, value in keywords.items()]
         assert digest in command("check", SCENARIO, "--max-states=1", "--json=-", *flags).stdout
 
 
-def test_both_spellings_of_a_radio_give_a_sweep_the_same_jobs():
+def test_all_spellings_of_a_radio_give_a_sweep_the_same_jobs():
     from roamcheck.app.sweeping import plan_of
 
     def jobs(**options):
         plan = plan_of(question_from(Entry("sweep", PYTHON), [SCENARIO], options))
         return [job.key for job in plan.jobs]
 
-    assert jobs(params={"radio": "silent:1"}) == jobs(radio="silent", losses=1) != jobs()
+    for keywords in SPELLINGS:
+        assert jobs(**keywords) == jobs(params={"radio": "silent:1"}) != jobs()
 
 
 @pytest.mark.parametrize(
@@ -224,7 +239,9 @@ def test_both_spellings_of_a_radio_give_a_sweep_the_same_jobs():
         "check --radio silent:1 --losses 2",
         "check --radio loud",
         "probability --radio silent:1",
-        "sweep --losses 1 --master none --out out",
+        "check --radio reliable --losses 1",
+        "hunt --radio reliable --losses 1",
+        "sweep --radio reliable --losses 1 --master none --out out",
     ],
 )
 def test_a_budget_of_losses_that_cannot_apply_is_refused(line):

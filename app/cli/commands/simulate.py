@@ -227,7 +227,7 @@ def simulate(
                 progress=progress,
             )
             if result.unused_option is not None:
-                raise UsageError(f"{result.unused_option}; add --losses {AMPLE_LOSSES}")
+                raise UsageError(result.unused_option + advice_on_losses(options))
             paths = save_runs(result, traces, log)
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
             ending = None if lines.quiet else result.ending(is_command=True)
@@ -251,6 +251,14 @@ def simulate(
             commands.insert(1 if is_failed else 0, uncapped_command(result, options["radio"]))
         report.print_ending(ending.adding(commands=commands))
     sys.exit(result.exit_code)
+
+
+def advice_on_losses(options: dict[str, Any]) -> str:
+    """Return how to let a model without losses lose messages, unless `--losses` has not helped."""
+    if options["losses"]:
+        return ""
+    radio = ["--radio", "silent"] if options["radio"] == "reliable" else []
+    return f"; run: {again(*radio, '--losses', str(AMPLE_LOSSES), purpose='').line}"
 
 
 def uncapped_command(result: SimulationResult, radio: str | None) -> Command:

@@ -102,14 +102,18 @@ class VariantUsage:
 
     @cached_property
     def edited(self) -> set[str]:
-        """The keys of the functions that the user has edited or added."""
-        return self.functions.keys() - {".".join(name) for name in self.variant.unedited()}
+        """The keys of the functions that the user has edited or added, or of all if there is none.
+
+        So a check of an untouched starter must still run some of its code.
+        """
+        copies = {".".join(name) for name in self.variant.unedited()}
+        return self.functions.keys() - copies or {*self.functions}
 
     def is_untested(self) -> bool:
-        """Return whether the variant has edited functions, and none of them has run."""
+        """Return whether none of the `edited` functions has run."""
         called = self.called()
-        # If all have run, there is no need to compare their source.
-        return called != self.functions.keys() and bool(self.edited) and not self.edited & called
+        # If all functions have run, there is no need to read their source.
+        return called != self.functions.keys() and self.edited.isdisjoint(called)
 
     def warnings(self, remedy: str) -> Iterator[CodedWarning]:
         if self.is_untested():

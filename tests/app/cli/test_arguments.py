@@ -1,4 +1,4 @@
-"""No value is dropped in silence, and a variant or a scenario works in the place of a model."""
+"""No value is dropped, and a variant or a scenario works in the place of a model."""
 
 import json
 from pathlib import Path
@@ -52,24 +52,27 @@ def run(tmp_path, monkeypatch):
         f"hunt {REPAIR} --seeds 1 --examples 20 --workers 1",
         f"sweep idle.py --max-states 9 --max-states 10 {SWEEP}",
         f"sweep {REPAIR} --brokers 1 --concurrent-moves 1 --property well-formed {SWEEP}",
+        f"sweep idle.py --set size=1 --set size=2 {SWEEP}",
+        "check client-migration --reading on-return=reroute --reading on-return=drop",
+        "check idle.py --engine spark --conf a=1 --conf a=2",
+        "check client-migration mine.py --protocol mft-pubsub-r",
+        "search idle.py --seed 1 --seed 2",
+        "simulate idle.py --set size=1 --set size=2",
+        "probability idle.py --max-states 1 --max-states 2",
+        "scenarios list --json a --json b",
     ],
 )
-def test_a_dropped_value_gets_a_warning_that_fails_strict_mode(run, line):
-    strict = run(f"{line} --strict")
-    assert "[repeated-option]" in strict.stderr
-    assert strict.returncode == 3
-    resume = "--resume" if line.startswith("sweep") else ""
-    assert run(f"{line} --strict --accept repeated-option {resume}").returncode == 0
+def test_two_values_for_one_option_are_refused(run, line):
+    done = run(line)
+    assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1)
+    assert "takes one value" in done.stderr
 
 
-def test_a_dropped_value_keeps_the_exit_code_and_does_not_outlast_its_command(run):
-    done = run(f"check client-then-broker --property delivered {BOTH} --json -")
-    assert (done.returncode, json.loads(done.stdout)["passes_strict"]) == (0, False)
-    assert run("check idle.py --strict").returncode == 0
-
-
-def test_the_options_of_a_subcommand_are_looked_over(run):
-    assert "[repeated-option]" in run("scenarios list --json a --json b").stderr
+@pytest.mark.parametrize("line", ["check idle.py", "hunt idle.py", "prove idle.py", "report out.d"])
+@pytest.mark.parametrize("flags", ["--strict --no-strict", "--no-strict --strict"])
+def test_a_switch_and_its_negation_are_refused(run, line, flags):
+    done = run(f"{line} {flags}")
+    assert (done.returncode, "--strict contradicts --no-strict" in done.stderr) == (2, True)
 
 
 @pytest.mark.parametrize("line", ["scenarios", "scenarios lst"])
@@ -77,11 +80,11 @@ def test_a_missing_or_unknown_subcommand_is_a_usage_error(run, line):
     assert run(line).returncode == 2
 
 
-def test_equal_values_and_repeatable_options_get_no_warning(run):
+def test_equal_values_and_repeatable_options_are_accepted(run):
     line = "check client-migration-publish --property delivered --property no-duplicate"
     line += " --protocol mft-pubsub-r --protocol mft-pubsub-r"
     done = run(f"{line} --max-states 9999 --max-states 9999 --strict --strict --json -")
-    assert (done.returncode, "repeated-option" in done.stderr) == (0, False)
+    assert done.returncode == 0, done.stderr
     assert {"delivered", "no-duplicate"} <= json.loads(done.stdout)["properties"].keys()
 
 
@@ -99,13 +102,6 @@ def test_a_variant_is_taken_in_the_place_of_a_model(run, line):
     done = run(line)
     assert done.returncode == 1, done.stderr
     assert "mft-pubsub+" in done.stdout
-
-
-def test_a_variant_that_a_later_protocol_replaces_fails_strict_mode(run):
-    line = "check client-migration-publish mine.py --property delivered --strict"
-    assert run(line).returncode == 1
-    done = run(f"{line} --protocol mft-pubsub-r")
-    assert (done.returncode, "[repeated-option]" in done.stderr) == (3, True)
 
 
 def test_a_file_with_a_network_stays_a_model(run):
@@ -187,7 +183,7 @@ protocol = variant(
 def test_each_of_several_variants_is_run(run, line):
     Path("sound.py").write_text(SOUND)
     done = run(f"{line} mine.py sound.py --json out.json")
-    assert (done.returncode, "repeated-option" in done.stderr) == (1, False)
+    assert done.returncode == 1, done.stderr
     *_, last_screen = done.stdout.split("\n\n")
     assert last_screen.startswith("FAILED  1 of 2 models")
     assert "sound.py" in last_screen
@@ -204,11 +200,6 @@ def test_variants_of_one_name_keep_their_own_traces_and_commands(run):
     assert len({each["properties"]["delivered"]["trace"] for each in records}) == 2
     advice = run(f"{ENUMERATE} --at-most 1 --property no-duplicate mine.py other/mine.py").stdout
     assert all(f"--protocol {each}" in advice for each in ("mine.py", "other/mine.py"))
-
-
-def test_a_variant_beside_the_protocol_option_is_dropped_with_a_warning(run):
-    done = run("check client-migration mine.py --protocol mft-pubsub-r")
-    assert (done.returncode, "[repeated-option]" in done.stderr) == (0, True)
 
 
 @pytest.mark.parametrize("rest", ["client-migration --checkpoint c", "idle.py"])

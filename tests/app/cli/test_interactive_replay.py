@@ -148,10 +148,9 @@ def test_interactive_replay_honours_step_flag_and_rejects_json_flag(trace_file: 
     assert "leave out --interactive" in err
 
 
-def test_replay_step_flag_warns_when_exporting_and_must_be_in_range(trace_file: Path) -> None:
+def test_replay_step_flag_is_refused_when_exporting_and_must_be_in_range(trace_file: Path) -> None:
     code, out, err = run_replay(trace_file, "--step", "3", "--to", "itf")
-    assert (code, out) == run_replay(trace_file, "--to", "itf")[:2]
-    assert code == 0
+    assert (code, out) == (2, "")
     assert "--step has no effect with --to itf" in err
     code, _, err = run_replay(trace_file, "--step", "10")
     assert code == 2

@@ -1,6 +1,8 @@
-"""A scenario or a scope that runs none of a variant's code does not pass in strict mode."""
+"""A scenario or a scope that runs none of a variant's edits does not pass."""
 
 import ast
+import linecache
+import pickle
 import shlex
 import sys
 from pathlib import Path
@@ -11,6 +13,7 @@ import roamcheck
 from roamcheck.checker.core.networks.observations import Observations
 from roamcheck.checker.core.system import Uses
 from roamcheck.checker.engines.compiled.storage.manifest import MANIFEST, read_checkpoint
+from roamcheck.checker.papers.variants import variant as variants
 from roamcheck.checker.papers.variants.starter import starter
 from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.checker.sweeps.report.summaries.verdict import judge_sweep
@@ -85,10 +88,56 @@ def test_every_search_warns_of_none_and_notes_some(scenario, expected):
     assert usage(roamcheck.search(scenario, protocol="mine.py", examples=10)) == expected
 
 
-def test_only_strict_mode_fails():
+def test_an_untested_variant_fails_unless_that_is_accepted():
     words = "check", NONE, "--protocol=mine.py"
-    gates = [], ["--strict"], ["--strict", "--accept=unused-function"]
-    assert [run(*words, *gate).returncode for gate in gates] == [0, 3, 0]
+    gates = [], ["--no-strict"], ["--accept=unused-function"]
+    assert [run(*words, *gate).returncode for gate in gates] == [3, 0, 0]
+
+
+def edit(name, module="alg6_bmig"):
+    """Write a starter to edited.py, with a statement added to the function `name`."""
+    tree = ast.parse(starter(module))
+    (function,) = (each for each in tree.body if getattr(each, "name", None) == name)
+    function.body.insert(0, ast.parse("assert True").body[0])
+    Path("edited.py").write_text(ast.unparse(tree))
+
+
+@pytest.mark.parametrize(
+    ("name", "scenario", "labels"),
+    [
+        ("is_closer", SOME, ["unused-function:is_closer"]),
+        ("is_closer", ALL, []),
+        ("on_bmig", SOME, []),
+    ],
+)
+def test_unchanged_copies_do_not_count(name, scenario, labels):
+    edit(name)
+    result = roamcheck.check(scenario, protocol="edited.py")
+    assert [each.label for each in result.warnings] == labels
+
+
+def test_a_worker_without_the_source_knows_which_functions_are_edited(monkeypatch):
+    pytest.importorskip("pyspark")
+    edit("is_closer")
+    shipped = pickle.dumps(load_variant("edited.py"))
+    Path("edited.py").unlink()
+    linecache.clearcache()
+    monkeypatch.setattr(variants, "_sent", {})
+    assert usage(roamcheck.check(SOME, protocol=pickle.loads(shipped))) == (UNUSED, 0)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "check --brokers=2 --concurrent-moves=1",
+        "check --enumerate --brokers=2 --moves=1",
+        "sweep --enumerate --brokers=2 --moves=1 --master=none --out=swept",
+    ],
+)
+def test_many_networks_must_run_an_edited_function_too(line):
+    edit("on_bmig", "mftr_alg4_links")
+    done = run(*line.split(), "--kinds=link-down", "--protocol=edited.py")
+    assert (done.returncode, "unused-function" in done.stdout) == (3, True), done
 
 
 def test_unfinished_check_claims_nothing():
@@ -120,15 +169,16 @@ def test_methods_count_and_properties_do_not(name, scenario, expected):
 
 
 def swept(*words):
-    done = run("sweep", *words, "--master=none", "--out=swept")
-    assert done.returncode == 0, done.stdout + done.stderr
-    return judge_sweep(LocalStore(Path("swept")), Gate.of(True, "unused-move"))
+    done = run("sweep", *words, "--master=none", "--out=swept", "--accept=unused-move")
+    verdict = judge_sweep(LocalStore(Path("swept")), Gate.of(True, "unused-move"))
+    assert done.returncode == verdict.exit_code, done.stdout + done.stderr
+    return verdict
 
 
-@pytest.mark.parametrize(("other", "warnings", "notes"), [(NONE, 1, 1), (ALL, 0, 0)])
-def test_sweep_notes_what_no_scenario_runs(other, warnings, notes):
+@pytest.mark.parametrize(("other", "notes"), [(NONE, 1), (ALL, 0)])
+def test_sweep_notes_what_no_scenario_runs(other, notes):
     verdict = swept(SOME, other, "--protocol=mine.py", "--seeds=2", "--examples=1")
-    assert sum(each.code in UNUSED for each in verdict.doubts) == warnings
+    assert verdict.exit_code == 0  # one scenario that runs the code is enough
     assert len(verdict.unreached) == notes
 
 
@@ -137,7 +187,7 @@ def test_one_scope_that_runs_the_code_is_enough(brokers, code):
     Path("links.py").write_text(starter("mftr_alg4_links"))
     words = "--protocol=links.py", f"--brokers={brokers}", "--concurrent-moves=1"
     words += ("--kinds=link-down,merge",)
-    assert run("check", *words, "--strict", "--accept=unused-move").returncode == code
+    assert run("check", *words, "--accept=unused-move").returncode == code
     assert swept(*words).exit_code == code
 
 

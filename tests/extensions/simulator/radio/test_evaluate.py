@@ -138,25 +138,27 @@ def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) ->
 @pytest.mark.parametrize(
     "command", ["simulate C2 --protocol", "evaluate C2 --master=none --out=kept --protocols"]
 )
-def test_pubsub_parameter_gets_a_warning_only_with_aodv(command, protocol, tmp_path) -> None:
+def test_pubsub_parameter_is_refused_only_with_aodv(command, protocol, tmp_path) -> None:
     options = "--runs=1", "--set=lasts=5", "--set=publisher_acks=1"
     result = roamcheck(*command.split(), protocol, *options, cwd=tmp_path)
-    assert result.returncode == 0
+    assert result.returncode == (2 if protocol == "aodv" else 0)
     assert ("publisher_acks has no effect" in result.stderr) == (protocol == "aodv")
 
 
 @pytest.mark.parametrize(
-    ("command", "reading", "subject"),
+    ("command", "reading", "subject", "code"),
     [
-        ("simulate C2", "custody=on", "mft-pubsub"),
-        ("simulate C2", "old-link=drains", "the radio simulation"),
-        ("evaluate C2 --master=none --out=kept --speeds=2", "replay=unwanted", "mft-pubsub-r"),
+        ("simulate C2", "custody=on", "mft-pubsub", 2),
+        ("simulate C2", "old-link=drains", "the radio simulation", 2),
+        ("evaluate C2 --master=none --out=kept --speeds=2", "replay=unwanted", "mft-pubsub-r", 0),
     ],
 )
-def test_unused_reading_gets_a_warning(command, reading, subject, tmp_path) -> None:
+def test_a_reading_is_refused_unless_some_protocol_has_it(
+    command, reading, subject, code, tmp_path
+) -> None:
     options = "--runs=1", "--set=lasts=5", f"--reading={reading}"
     result = roamcheck(*command.split(), *options, cwd=tmp_path)
-    assert result.returncode == 0
+    assert result.returncode == code
     assert result.stderr.count("has no effect") == 1
     assert f"has no effect on {subject}\n" in result.stderr
 

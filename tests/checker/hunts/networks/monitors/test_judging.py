@@ -267,7 +267,7 @@ def test_a_property_may_use_the_nodes_as_a_dict(read):
         ({"brokers": range(2, 8, 2)}, "a number or a range"),
         ({"brokers": 2, "params": {"n": 1}}, "params does not apply"),
         ({"brokers": 2, "kinds": ["link-up"]}, "use merge"),
-        ({"brokers": 2, "losses": 1}, "needs an unreliable radio"),
+        ({"brokers": 2, "losses": 1, "radio": "reliable"}, "contradicts"),
         ({"brokers": 2, "regressions": True}, "needs a variant"),
     ],
 )

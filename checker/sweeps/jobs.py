@@ -10,7 +10,7 @@ import pickle
 import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from itertools import islice
 from math import inf
@@ -20,6 +20,7 @@ from typing import Any, Generic, TypeVar
 from roamcheck.checker.cluster.workspace import with_driver_paths
 from roamcheck.checker.probability.rates import Loss
 from roamcheck.checker.support.winding_up import hurry_when, unfinished_shrinkings
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 
 from .schema import JobRow, Row
@@ -44,6 +45,8 @@ class Job:
     loss: Loss | None = None  # if set, the job computes probabilities instead of verdicts
     is_large: bool = False  # the job may take gigabytes, freed only when its process ends
     shrink_until: float = inf  # in seconds since the epoch, which executors share with the driver
+    # Judges the row of a check. `key` omits it, since another gate can judge the row again.
+    gate: Gate = field(default_factory=Gate)
 
 
 JobFunction = Callable[[Job], Mapping[str, Any]]  # a JobRow, if the store has that schema

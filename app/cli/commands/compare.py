@@ -28,8 +28,7 @@ ROW_WIDTH = 66  # the columns left for a row's text, beside its label
 
 @click.command(
     cls=QuestionCommand,
-    everyday="--out --base --scenarios --seeds --seconds --resume --master --strict --accept"
-    " --json",
+    everyday="--out --base --scenarios --seeds --seconds --resume --master --accept --json",
     epilog="Example: roamcheck compare mine.py --out mine.d",
 )
 @click.argument("protocol")
@@ -39,8 +38,8 @@ def compare(protocol: str, **flags: Any) -> None:
 
     PROTOCOL is a variant's FILE.py, or one of `roamcheck list protocols`. --out is required.
 
-    Exit code: 0 better, same or different, 1 mixed or worse, 2 bad input, 3 undecided, 130
-    interrupted.
+    Exit code: 0 better, same or different, 1 mixed or worse, 2 bad input, 3 undecided or an
+    unaccepted doubt, 130 interrupted.
     """
     question = ask("compare", [protocol], flags)
     assert isinstance(question, Compare)
@@ -96,7 +95,8 @@ def ending_of(result: Comparison, question: Compare) -> Ending:
         ("tried", f"{scenarios}, {tried.hunted:,} hunted runs" if tried.hunted else scenarios),
         ("the rest", alike),
         ("assumes", "; ".join(result.assumptions[:3])),
-        ("strict", f"refuses {', '.join(result.refused)}" if result.refused else ""),
+        ("accepted", ", ".join(result.accepted)),
+        ("warnings", ", ".join(result.refused)),
         ("partial", f"{', '.join(result.unfinished)}; add --resume" if result.unfinished else ""),
         ("files", os.path.join(str(question.out), "compare.html, .csv, .tex, .pdf, .json")),
     ]
@@ -107,6 +107,7 @@ def ending_of(result: Comparison, question: Compare) -> Ending:
         result.first_to_fail if result.failures.pairs else "",
         facts=[*(Fact(label, text) for label, text in rows if text), *details(result)],
         commands=[*next_commands(result, question)],
+        refused=result.refused,
         exit_code=result.exit_code,
     )
 

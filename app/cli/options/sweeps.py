@@ -10,9 +10,8 @@ from roamcheck.checker.questions.sweeps import NO_SPARK as NO_SPARK
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.sweeps.stores.locations import parse_location
 from roamcheck.checker.verdicts.ending import Command
-from roamcheck.checker.verdicts.gate import Gate
 
-from .common import parse_assignments, warn_unused
+from .common import parse_assignments, reject_unused
 from .flags import flags_of
 
 T = TypeVar("T")
@@ -22,9 +21,9 @@ spark_options = flags_of(Sweep, "master", "conf")
 
 
 def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str]:
-    """Parse --conf, and warn if it has no effect. Raises UsageError."""
+    """Parse --conf. Raises UsageError, also if it would have no effect."""
     if master == NO_SPARK:
-        warn_unused(["conf"], "with --master none")
+        reject_unused(["conf"], "with --master none")
     return parse_assignments(conf, "--conf")
 
 
@@ -42,13 +41,9 @@ def starting_spark(session: AbstractContextManager[T], *, on_spark: bool) -> Ite
         yield started
 
 
-def report_command(folder: str, gate: Gate, *options: str) -> Command:
-    """Return the `report` command for `folder`, with the `--strict` and `--accept` of `gate`."""
+def report_command(folder: str, *options: str) -> Command:
+    """Return the `report` command for `folder`."""
     words = [f"./{folder}" if folder.startswith("-") else folder]
-    if gate.is_strict:
-        words.append("--strict")
-    for label in gate.accept:
-        words += ["--accept", label]
     # Leave out --master and --conf, since they may hold a password.
     is_local = isinstance(parse_location(folder), Path)
     purpose = "" if is_local else "with the same --master and --conf, if any"

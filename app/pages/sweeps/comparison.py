@@ -36,7 +36,8 @@ def render_comparison(result: Comparison, table: Sequence[Sequence[str]], svg: s
         sentences.insert(1, f"{result.shared_breaks}.")
     for label, reasons in (
         ("In doubt", result.doubts),
-        ("It does not pass --strict", result.refused),
+        ("It does not pass, because of these warnings", result.refused),
+        ("Accepted warnings", result.accepted),
         ("Unfinished, so continue with --resume", result.unfinished),
     ):
         if reasons:

@@ -96,7 +96,6 @@ def report_page(
     )
     headline, *others = result
     sentences = "".join(f"<p>{escape(text)}</p>" for text in others)
-    sentences = sentences.replace("--strict", '<span class="flag">--strict</span>')
     style = stylesheet() + (files(__package__) / "page.css").read_text(encoding="utf-8")
     return (
         '<!doctype html>\n<html lang="en"><meta charset="utf-8">'

@@ -21,6 +21,7 @@ FINDINGS = {
     "error": "an error",
     "suspected": "a suspected failure",
     "not closed": "an undecided scope",
+    "doubted": "a doubt",
     "not run": "an unchecked scope",
 }
 

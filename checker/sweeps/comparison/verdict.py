@@ -65,6 +65,8 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
     failures = pairs.failures()
     measures = [*measures_of(pairs, sweeps["delivery"]), *faults_of(sweeps["delivery"])]
     totals, warnings = tested(sweeps, has_break=bool(broken))
+    # One scenario stands for each doubt about a pass of the variant.
+    warnings += {w.label: w for each in reversed(scenarios) for w in each.doubts()}.values()
     doubts = [*worse_figures(measures)]
     if failures.trend == "sooner":
         doubts.append("it fails sooner than the base")
@@ -109,6 +111,7 @@ def judge(stages: Stages, gate: Gate, is_interrupted: bool = False) -> Compariso
         doubts=tuple(doubts),
         warnings=tuple(each.shown for each in warnings if not gate.accepts(each)),
         refused=tuple(gate.refused(warnings)),
+        accepted=tuple(gate.accepted(warnings)),
         unfinished=tuple(unfinished),
         is_interrupted=is_interrupted,
         unpromised=tuple(unpromised),

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from tempfile import TemporaryFile
 from typing import Any, Final, NamedTuple
@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 import pyarrow as pa
 
 from roamcheck.checker.sweeps.jobs import Job, JobList
-from roamcheck.checker.sweeps.schema import JobRow, Row, as_judged, fails_only_strict
+from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
@@ -127,7 +127,7 @@ def json_results(
     """Yield the JSON result of each of `jobs` (default: all) in order, with its "searches".
 
     A result gets the worst exit code of its exhaustive check and its random searches. It is then
-    updated with `judge(number)`, which applies the user's pass criteria. A temporary file holds the
+    updated with `judge(number)`, the entries that depend on other jobs. A temporary file holds the
     results while they are sorted, to save memory.
     """
     columns = [
@@ -200,23 +200,19 @@ class Outcomes:
         }
 
 
-def count_outcomes(store: Store, passing: Container[int] = ()) -> Outcomes:
-    """Count the stored jobs by outcome, and collect their errors.
-
-    The configurations whose numbers are in `passing` count as passing strict mode.
-    """
+def count_outcomes(store: Store) -> Outcomes:
+    """Count the stored jobs by outcome, and collect their errors."""
     counts = Outcomes()
     columns = ["number", "outcome", "exit_code", "seed", "error", "place", "job", "passes_strict"]
     rows, omitted = listed_rows(store, columns)
     for item, count in omitted.items():
         counts.searched[item.outcome] += count
-        if item.number not in passing:
-            counts.holds_not_strict += count * fails_only_strict(item._asdict())
+        counts.holds_not_strict += count * fails_only_strict(item._asdict())
         counts.failed_omitted += count * (item.outcome == "error")
     for row in rows:
         phase = counts.explored if row["seed"] is None else counts.searched
         phase[row["outcome"]] += 1
-        counts.holds_not_strict += fails_only_strict(as_judged(row, passing))
+        counts.holds_not_strict += fails_only_strict(row)
         # Invalid input is listed apart from other errors. "place" is the model's file or origin.
         if row["exit_code"] == ExitCode.USAGE:
             counts.rejected.append((row["place"], row["error"] or ""))

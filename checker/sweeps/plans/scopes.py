@@ -31,6 +31,8 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.model.papers.scenario import ASSUMPTIONS
 from roamcheck.nodes.errors import UsageError
 
+from .configurations import judge_rows
+from .gating import gated_row
 from .hunts.plan import LABEL_COLUMNS, labels, variant_checksums
 from .rows import (
     DEFAULTS,
@@ -48,6 +50,7 @@ from .sweep import SweepPlan
 @dataclass(frozen=True)
 class ScopePlan(SweepPlan):
     def export(self, store: Store) -> None:
+        judge_rows(store, self.gate)  # one scope may refute the doubt of another
         store.export_violations()
         store.export_findings(map(finding_files, store.rows()))
 
@@ -61,7 +64,7 @@ class ScopeWorker(ReportsDeaths):
 
     def __call__(self, job: Job) -> JobRow:
         try:
-            return self.blank_row(job) | self.columns(*job.payload)
+            return gated_row(self.blank_row(job) | self.columns(*job.payload), job.gate)
         except Exception as error:
             return self.blank_row(job) | exception_columns(error)
 
@@ -103,7 +106,7 @@ class ScopeChecker(ScopeWorker):
 
 
 def scope_columns(result: ListsScopes, saves_traces: bool = True) -> JobRow:
-    result = worth_storing(result)
+    result = worth_storing(result).lenient
     row = result_columns(result, result.system_json(), saves_traces)
     for entry in row["traces"]:
         if finding := result.finding(entry["property"]):

@@ -22,10 +22,12 @@ from roamcheck.checker.sweeps.runners.pipeline import ProgressCallback, in_turns
 from roamcheck.checker.sweeps.seeds import seed_ranges
 from roamcheck.checker.sweeps.stores.seed_record import HYPOTHESIS, SEEDS, seed_record
 from roamcheck.checker.sweeps.stores.stop_files import CONFIRM_UNTIL, EXPORT_UNTIL
+from roamcheck.checker.sweeps.stores.store import DELIVERY, LOG, PLANNED, Store, gate_record
 from roamcheck.checker.sweeps.stores.store import HUNT as HUNT
-from roamcheck.checker.sweeps.stores.store import LOG, PLANNED, Store
+from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import RoamcheckError
 
+from .configurations import judge_rows
 from .provenance import PlannedJobs, require_own_rows
 from .results import json_results
 from .rows import JobLimits
@@ -45,6 +47,7 @@ class SweepPlan:
     limits: JobLimits
     execute: JobFunction
     notes: Sequence[str] = field(default=(), kw_only=True)  # printed before the results
+    gate: Gate = field(default_factory=Gate, kw_only=True)
 
     def prepare(self, store: Store, resume: bool) -> None:
         """Claim the store for this sweep, or verify that it can be resumed. Raises FileError."""
@@ -55,6 +58,7 @@ class SweepPlan:
             settings=[*self.search_settings()],
             seed_stop=max((each.stop for each in ranges), default=0),
         )
+        record |= gate_record(self.gate)
         store.prepare(self.kind, self.asked, len(self.jobs), resume, planned=planned, **record)
         store.hypothesis = record.get(HYPOTHESIS)
         if not resume:
@@ -71,8 +75,11 @@ class SweepPlan:
         # Store the planned counts before any job runs, so that `report` sees what a kill left
         # undone.
         counts = {"questions": len(planned["keys"]), SEEDS: record.get(SEEDS, 0), PLANNED: planned}
+        counts |= gate_record(self.gate)
         if any(manifest.get(name, 0) != value for name, value in counts.items()):
             store.amend(counts)
+        if self.kind not in (HUNT, DELIVERY):
+            judge_rows(store, self.gate)  # an earlier run may have accepted other doubts
 
     def search_settings(self) -> tuple[object, ...]:
         return self.limits.strategy, self.limits.examples, self.limits.max_steps
@@ -98,7 +105,7 @@ class SweepPlan:
         """Return the random searches that follow the incomplete exploration `job`."""
         limits = self.limits
         cost = SECONDS_PER_SEARCH + limits.examples * limits.max_steps * SECONDS_PER_STEP
-        return Batch(replace(job, cost=cost), seeds, self.search_settings())
+        return Batch(replace(job, cost=cost, gate=self.gate), seeds, self.search_settings())
 
     def run(self, store: Store, on_progress: ProgressCallback, deadline: float = inf) -> bool:
         """Explore, and then search the configurations whose exploration ended incomplete.
@@ -124,6 +131,8 @@ class SweepPlan:
 
     def export(self, store: Store) -> None:
         """Update the files that derive from the job rows."""
+        if self.kind != NETWORK:
+            judge_rows(store, self.gate)  # one scenario may refute the doubt of another
         store.export_violations()
         if self.kind != SCENARIOS:
             store.export_lines(json_results(store))
@@ -185,7 +194,7 @@ def explorations(plan: SweepPlan, store: Store) -> Iterator[Job]:
         searches = (plan.searches(job, range(seed, seed + 1)) for seed in seeds)
         keys = chain([job.key], (search.key for batch in searches for search in batch))
         number = next((numbers[key] for key in keys if key in numbers), None)
-        yield replace(job, number=next(unused) if number is None else number)
+        yield replace(job, number=next(unused) if number is None else number, gate=plan.gate)
 
 
 def search_batches(plan: SweepPlan, store: Store) -> Iterator[Batch]:

@@ -10,6 +10,8 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
 from threading import Lock
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
@@ -21,7 +23,7 @@ from roamcheck.checker.sweeps.schema import INHERITED, JOBS, VIOLATIONS, JobRow
 
 from . import frames, store
 from .parquet import table_rows
-from .store import AMENDMENTS, MANIFEST, RECEIPT, Store, WaveResult
+from .store import AMENDMENTS, MANIFEST, RECEIPT, Query, Store, WaveResult
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -34,6 +36,15 @@ class ClusterStore(Store):
 
     def __post_init__(self) -> None:
         self.waves: list[DataFrame] = []  # the cached waves, in the order of their jobs
+        self.newer: list[DataFrame] = []  # rows that only this object has; see `supersede`
+
+    def supersede(self, rows: pa.Table, scratch: Path | None = None) -> None:
+        with self.translating_errors():
+            self.newer.append(self.session.createDataFrame(rows, frames.spark_schema(self.schema)))
+        self.memo = None
+
+    def answer(self, query: Query) -> list[Any]:
+        return self.scan(*query) if self.newer else super().answer(query)
 
     def rows(self, columns: Sequence[str] | None = None) -> Iterator[JobRow]:
         with self.translating_errors():
@@ -145,7 +156,14 @@ class RemoteStore(ClusterStore):
         return frames.read_parquet(self.session, [f"{self.location}/{name}"], schema)
 
     def frame(self) -> DataFrame:
-        return frames.deduplicate(self.table("jobs", self.schema))
+        return frames.deduplicate(frames.union([self.table("jobs", self.schema), *self.newer]))
+
+    def supersede(self, rows: pa.Table, scratch: Path | None = None) -> None:
+        super().supersede(rows)
+        if scratch is None:
+            self.writes += 1
+            with self.translating_errors():
+                self.run(partial(frames.append_parquet, self.newer.pop(), f"{self.location}/jobs"))
 
     def pieces(self) -> list[str]:
         with self.translating_errors():
@@ -224,7 +242,8 @@ class CachedStore(ClusterStore):
         return super().rows(columns) if self.waves else iter(())
 
     def frame(self) -> DataFrame:
-        return self.rows_of(self.waves or [frames.empty_frame(self.session, self.schema)])
+        frame = self.rows_of(self.waves or [frames.empty_frame(self.session, self.schema)])
+        return frames.deduplicate(frames.union([frame, *self.newer])) if self.newer else frame
 
     def pieces(self) -> list[DataFrame]:
         return self.waves

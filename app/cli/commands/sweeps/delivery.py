@@ -17,7 +17,6 @@ from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.ending import Ending
-from roamcheck.checker.verdicts.gate import Gate
 
 
 def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
@@ -55,5 +54,5 @@ def report_delivery(
     if html is not None:
         write_text(Path(html), render_delivery(folder, summary))
     files = Fact("figures", listed_files(summary.figures)), Fact("page", html or "")
-    commands = [] if html else [report_command(folder, Gate(), "--html", "report.html")]
+    commands = [] if html else [report_command(folder, "--html", "report.html")]
     return print_delivery(summary, lines).adding(*files, commands=commands)

@@ -5,6 +5,7 @@ That check tries every execution with at most K deviations, such as a late messa
 
 from __future__ import annotations
 
+import json
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ from roamcheck.checker.support.forks import WorkerDied
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import parse_object
 from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.plans.gating import GateFacts, gated_row
 from roamcheck.checker.sweeps.report.summaries.kinds import DeviationSummary
 from roamcheck.checker.sweeps.report.summaries.places import local_target, source_folders
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
@@ -34,6 +36,7 @@ from roamcheck.checker.sweeps.stores.storage import Store, open_store, parse_loc
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import Gate
 
 from .tables import print_warnings
 
@@ -102,6 +105,8 @@ def print_deviations(
     """Print the stored verdicts, and return the final summary lines. Raises FileError."""
     conclusion = summary.pop("conclusion")
     try:
+        if conclusion is not None and "row" in conclusion:
+            conclusion = gated_conclusion(conclusion, verdict.gate)
         lines.add({**summary, "result": conclusion and conclusion["result"]})
         lines.close()
         ending = sweep_ending(verdict)
@@ -118,6 +123,20 @@ def print_deviations(
         return ending.adding(*facts, commands=replay_commands(folder, conclusion, verdict))
     except (LookupError, TypeError, ValueError) as error:
         raise FileError(f"{folder}: the stored verdict is damaged ({error!r})") from None
+
+
+def gated_conclusion(conclusion: dict[str, Any], gate: Gate) -> dict[str, Any]:
+    """Return the stored conclusion, with the verdicts unknown that an unaccepted doubt undoes."""
+    row = gated_row(conclusion["row"] | {"result": json.dumps(conclusion["result"])}, gate)
+    result = json.loads(row["result"] or "")
+    withdrawn = GateFacts.of(row).withdrawn
+    rows = [
+        [cells[0], "unknown", "", prop["why"]] if name in withdrawn else cells
+        for cells, (name, prop) in zip(
+            conclusion["rows"], result["properties"].items(), strict=True
+        )
+    ]
+    return conclusion | {"result": result, "rows": rows}
 
 
 def replay_commands(

@@ -16,8 +16,6 @@ from roamcheck.checker.sweeps.report.summaries.probabilities import configuratio
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.report.wording import probabilities
 from roamcheck.checker.sweeps.stores.store import Store
-from roamcheck.checker.verdicts.exit_code import ExitCode
-from roamcheck.checker.verdicts.gate import NOT_STRICT
 
 from .tables import print_fault_models, print_matrix, print_probabilities, print_text
 
@@ -36,7 +34,6 @@ def print_grid(
     rows = []
     fault_models = []
     searches = 0
-    doubtful = []
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
         searches += len(record["searches"]) + sum(record.get("searches_omitted", {}).values())
@@ -45,8 +42,6 @@ def print_grid(
             values.append(record["world"])
         label = " ".join(map("{}={}".format, axes, values)) or target
         warn_problems(label, record)
-        if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
-            doubtful.append(label)
         fault_models.append({"label": label, "fault_model": stated_phrases(record)})
         states = "error" if "error" in record else f"{record['states']:,}"
         rows.append(((*values, states), verdict_cells(with_shown_names(record, plan.asked))))
@@ -55,8 +50,6 @@ def print_grid(
         names = dict.fromkeys(name for _, cells in rows for name in cells)
         table = [(*start, *(cells.get(name, "") for name in names)) for start, cells in rows]
         report.table((*axes, "states", *names), table)
-        if doubtful:
-            report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
         if searches:
             report.say(f"random searches after incomplete explorations: {searches:,}")
         if report.is_verbose():
@@ -67,18 +60,13 @@ def print_models(
     plan: SweepPlan, store: Store, verdict: SweepVerdict, lines: report.JsonLines
 ) -> None:
     """Print the results of a sweep of several Python models, as tables that compare the models."""
-    doubtful = []
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
         label = " ".join([record["model"], *(f"{k}={v}" for k, v in record["set"].items())])
         warn_problems(label, record)
-        if record["exit_code"] == ExitCode.HOLDS and record.get("passes_strict") is False:
-            doubtful.append(label)
     lines.close()
     if not lines.quiet:
         print_matrix(with_shown_names(matrix.summarize_matrix(store, plan.asked), plan.asked))
-        if doubtful:
-            report.prose(f"passed, but {NOT_STRICT}: {'; '.join(doubtful)}")
 
 
 def print_losses(
@@ -88,7 +76,7 @@ def print_losses(
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
     lines.close()
-    rows = configurations(store, {job.key for job in plan.jobs}, verdict.passing)
+    rows = configurations(store, {job.key for job in plan.jobs})
     if not lines.quiet:
         print_text(probabilities.result_sentence(rows))
         print_probabilities(rows)

@@ -7,11 +7,12 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import nullcontext
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 import click
 
-from roamcheck.app.cli.options.common import common_options, refuse, reject_options, warn_unused
+from roamcheck.app.cli.options.common import common_options, refuse, reject_options, reject_unused
 from roamcheck.app.cli.options.flags import flags_of, verbose_option
 from roamcheck.app.cli.options.sweeps import (
     NO_SPARK,
@@ -49,7 +50,7 @@ from roamcheck.checker.sweeps.stores.locations import parse_location
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.nodes.warning_codes import Code
 from roamcheck.spec.properties import FAILURES
 
@@ -104,7 +105,7 @@ def sweep_report(
     json_to: str | None,
     master: str | None,
     conf: tuple[str, ...],
-    strict: bool,
+    strict: bool | None,
     accept: tuple[str, ...],
 ) -> None:
     """Summarize the sweep in DIR, a path or a URI.
@@ -116,14 +117,16 @@ def sweep_report(
 
     A folder on this machine is read without Spark, unless it is large and --master names a cluster.
 
-    Exit code: 0 success, 2 bad input, 3 Spark or a measured run failed, 130 interrupted. With
-    --strict, it is that of `sweep --strict`.
+    The report accepts the doubts that the sweep has accepted. --accept, --strict or --no-strict
+    replaces the sweep's choice.
+
+    Exit code: that of the sweep; also 2 for bad input, 3 if Spark fails, and 130 if interrupted.
     """
     lines = report.JsonLines(json_to)
-    if html is None:
-        warn_unused(["model"], "without --html")
     try:
-        gate = Gate.of(strict, accept)
+        if html is None:
+            reject_unused(["model"], "without --html")
+        gate = Gate.of(strict, accept) if accept or strict is not None else None
         require_extra(folder, on_spark=needs_spark(folder, master, conf))
         default_traces = inspect_location(folder)
         if traces is None and not lines.quiet:
@@ -140,18 +143,16 @@ def sweep_report(
             from .delivery import report_delivery
 
             ending = report_delivery(folder, summary, figure_folder, html, lines)
-            conclude(ending, ExitCode(summary.exit_code), lines)
+            conclude(ending, lines)
         assert verdict is not None
-        code = verdict.exit_code if strict else ExitCode.HOLDS
-        if gate != Gate():
-            summary |= verdict.to_json() | {"exit_code": int(code), "reasons": verdict.reasons}
+        summary |= verdict.to_json()
         if isinstance(summary, DeviationSummary):
             from .deviations import print_deviations
 
             why = "does not apply to a sweep of deviations, which has saved its traces"
             reject_options(["traces", "figures", "html"], why)
             ending = print_deviations(folder, summary, cast("SweepVerdict", verdict), lines)
-            conclude(ending, code, lines)
+            conclude(ending, lines)
         if isinstance(summary, ProbabilitySummary):
             why = "does not apply to a sweep of probabilities, which has only tables"
             reject_options(["traces", "figures", "model"], why)
@@ -187,20 +188,23 @@ def sweep_report(
             place += f", seed {row['seed']}"
         report.warn(f"error: {place}: {row['error'].removeprefix(f'{place}: ')}")
     print_warnings(verdict, lines.quiet)
-    ending = report_ending(folder, shown, verdict)
-    conclude(ending if lines.quiet else print_rates(shown, ending), code, lines)
+    ending = report_ending(folder, shown, verdict, gate)
+    conclude(ending if lines.quiet else print_rates(shown, ending), lines)
 
 
-def conclude(ending: Ending, code: ExitCode, lines: report.JsonLines) -> NoReturn:
-    if code != ending.exit_code:
-        ending = ending._replace(exit_code=code, exit_reason="a report fails only under --strict")
+def conclude(ending: Ending, lines: report.JsonLines) -> NoReturn:
     if not lines.quiet:
         report.print_ending(ending)
-    sys.exit(code)
+    sys.exit(ending.exit_code)
 
 
-def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVerdict) -> Ending:
-    """Return the final summary: the verdict, the written files and the commands to run next."""
+def report_ending(
+    folder: str, summary: Summary, verdict: SweepVerdict | HuntsVerdict, gate: Gate | None
+) -> Ending:
+    """Return the final summary: the verdict, the written files and the commands to run next.
+
+    `gate` is None unless the user has given the report one of its own.
+    """
     from roamcheck.checker.sweeps.report.wording.endings import sweep_ending
     from roamcheck.checker.sweeps.report.wording.overview import replay_command
 
@@ -217,10 +221,11 @@ def report_ending(folder: str, summary: Summary, verdict: SweepVerdict | HuntsVe
                 ending = ending.adding(Fact("cause", f"our modelling choice {choice}"))
         if can_replay(example):
             commands.append(Command(f"{replay_command(example)} --open"))
+    options = [] if gate is None else gate.options() or ["--strict"]
     if not summary.html:
-        commands.append(report_command(folder, verdict.gate, "--html", "report.html"))
+        commands.append(report_command(folder, *options, "--html", "report.html"))
     if not report.is_verbose():
-        commands.append(report_command(folder, verdict.gate, "-v"))
+        commands.append(report_command(folder, *options, "-v"))
     files = Fact("figures", listed_files(summary.figures)), Fact("page", summary.html or "")
     return ending.adding(*files, commands=commands)
 
@@ -295,28 +300,29 @@ def inspect_location(folder: str) -> str:
 
 
 def run_queries(
-    folder: str, master: str | None, properties: dict[str, str], gate: Gate
+    folder: str, master: str | None, properties: dict[str, str], gate: Gate | None
 ) -> tuple[Summary, SweepVerdict | HuntsVerdict | None]:
     """Open the sweep in `folder`, and return its summary and its verdict, if it has one.
 
     `master` is the Spark master URL, or "none" to run without Spark. `properties` configure the
-    Spark session.
+    Spark session. Without a `gate`, the sweep's own applies.
     """
     from roamcheck.checker.cluster.session import spark_session
+    from roamcheck.checker.sweeps.plans.configurations import judge_rows
     from roamcheck.checker.sweeps.plans.provenance import require_own_rows
     from roamcheck.checker.sweeps.report.migration import (
         open_sweep,
         reporting_damage,
         sweep_manifest,
     )
-    from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict, judge_sweep
+    from roamcheck.checker.sweeps.report.summaries.verdict import judge_sweep
     from roamcheck.checker.sweeps.report.summary import (
         delivery_summary,
         expect_hunt_summary,
         summarize,
     )
     from roamcheck.checker.sweeps.report.wording.hunt_overview import WarningOutcome
-    from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, SCOPES
+    from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, stored_gate
 
     with (
         report.status() as set_status,
@@ -331,41 +337,30 @@ def run_queries(
         ) as session,
     ):
         set_status("reading the files")
-        with open_sweep(folder, session) as store:
+        with open_sweep(folder, session) as store, TemporaryDirectory() as scratch:
             manifest = sweep_manifest(store)
-            is_local = isinstance(parse_location(folder), Path) and master != NO_SPARK
-            if is_local and not store.is_read_by_spark():
-                warn_unused(
-                    ["master", "conf"], "on this folder, which is read faster without Spark"
-                )
             if manifest["kind"] == HUNT:
                 expect_hunt_summary(store)
             with reporting_damage(store.location):
                 require_own_rows(store, manifest)
                 if manifest["kind"] == DELIVERY:
                     return delivery_summary(store, manifest["asked"]), None
+                gate = gate or stored_gate(manifest)
+                if manifest["kind"] not in (HUNT, DEVIATIONS):
+                    judge_rows(store, gate, Path(scratch))
             if manifest["kind"] == DEVIATIONS:
                 from .deviations import summarize_deviations
 
                 verdict = judge_sweep(store, gate)
                 return summarize_deviations(store, manifest["asked"]), verdict
-            # Compute the verdict before the summary, which needs to know what passes --strict. The
-            # stored rows may be wrong about that: --accept, or the result for another network size,
-            # can overrule their warnings.
-            if gate != Gate() or manifest["kind"] == SCOPES:
-                verdict = judge_sweep(store, gate)
-                passing = verdict.passing if isinstance(verdict, SweepVerdict) else ()
-                return summarize(store, set_status, passing), verdict
             # Summarize before judging, since `summarize` gives the better error for a damaged file.
             summary = summarize(store, set_status)
             verdict = judge_sweep(store, gate)
             # The page and the JSON normally just count warnings, but OTHER_PROTOCOL is shown in
             # full. It warns that a scenario was saved as a failure of one protocol, and passed here
             # with another.
-            if isinstance(summary, ScenarioSummary) and any(
-                row["holds_not_strict"] for row in summary.outcomes
-            ):
-                for warning in verdict.notices:
+            if isinstance(summary, ScenarioSummary):
+                for warning in gate.objections(verdict.notices):
                     if warning.code is Code.OTHER_PROTOCOL:
                         summary.result.append(WarningOutcome(f"warning: {warning.shown}"))
             return summary, verdict
@@ -397,14 +392,13 @@ def write_page(
         subject = "a hunt" if isinstance(summary, HuntSummary) else "a sweep of scenarios"
         if isinstance(summary, ScopeSummary):
             subject = "a sweep of scopes"
-        warn_unused(["model"], f"on {subject} without a variant")
-        model = None
+        reject_unused(["model"], f"on {subject} without a variant")
     targets = {}
     if isinstance(summary, MatrixSummary):
         model = None
         targets = targets_by_place({cell["place"] for cell in summary.table["cells"]}, models)
-    elif len(models) > 1:
-        report.warn(f"warning: --model {models[0]} has no effect: only the last one applies here")
+    elif len(set(models)) > 1:
+        raise UsageError("--model takes one value here")
     with report.status() as set_status, report.redirect_model_output():
         traces = Traces(texts, model, set_status, targets)
         match summary:
@@ -420,13 +414,9 @@ def write_page(
 
 
 def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
-    """Yield the HTML report's sentences on whether the sweep passes, if --strict or --accept was
-    given.
-    """
-    if verdict.gate.is_strict or verdict.gate.accept:
-        answer = "It passes --strict" if verdict.passes_strict else "It does not pass --strict"
-        why = "; ".join(verdict.reasons)
-        yield f"{answer}: {why}." if why else f"{answer}."
+    """Yield the HTML report's sentences on whether the sweep passes, and what it has accepted."""
+    why = "; ".join(verdict.reasons)
+    yield f"The sweep does not pass: {why}." if why else "The sweep passes."
     if accepted := verdict.gate.accepted(verdict.notices):
         yield f"Accepted warnings: {', '.join(accepted)}."
 
@@ -444,7 +434,7 @@ def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str
         same = [place for place, path in swept.items() if path.resolve() == Path(file).resolve()]
         same = same or [place for place, path in swept.items() if path.name == Path(file).name]
         if not same:
-            report.warn(f"warning: --model {file} has no effect: the sweep has no such file")
+            raise UsageError(f"--model {file} has no effect: the sweep has no such file")
         targets.update(dict.fromkeys(same, file))
     return targets
 

@@ -24,7 +24,7 @@ def print_scopes(
     lines: report.JsonLines,
 ) -> None:
     """Print all stored results. `total` has the JSON keys "out", "questions" and "complete"."""
-    summary = scope_summary(store, dict(plan.asked), verdict.passing)
+    summary = scope_summary(store, dict(plan.asked))
     out = total["out"]
     folder = store.location if out.startswith("file:") else out
     for cause in summary.causes:

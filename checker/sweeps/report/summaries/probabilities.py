@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from roamcheck.checker.sweeps.schema import JobRow, as_judged
+from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.stores.store import Store
 
 # The columns that name a configuration, with their headings.
@@ -25,12 +25,10 @@ SETTINGS = {
 RESULTS = ("outcome", "complete", "states", "probabilities", "fault_model", "warnings", "error")
 
 
-def configurations(
-    store: Store, keys: Collection[str] | None = None, passing: Collection[int] = ()
-) -> list[JobRow]:
+def configurations(store: Store, keys: Collection[str] | None = None) -> list[JobRow]:
     """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
     rows = store.rows(
         ["job", "number", *SETTINGS, *RESULTS, "passes_strict", "warning_codes", "warning_subjects"]
     )
-    chosen = (as_judged(row, passing) for row in rows if keys is None or row["job"] in keys)
+    chosen = (row for row in rows if keys is None or row["job"] in keys)
     return sorted(chosen, key=lambda row: row["number"])

@@ -7,18 +7,18 @@ that the manifest plans but that has no row is listed as not run, and no verdict
 from __future__ import annotations
 
 import json
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import product
 from operator import itemgetter
 
 from roamcheck.checker.core.results.result import display_status
 from roamcheck.checker.papers.hunts.blame import BLAMES
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
+from roamcheck.checker.sweeps.plans.gating import GateFacts
 from roamcheck.checker.sweeps.plans.scopes import file_stem, finding_files, record_of
 from roamcheck.checker.sweeps.schema import (
     JobRow,
     Row,
-    as_judged,
     fails_only_strict,
 )
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
@@ -30,9 +30,9 @@ from .kinds import ScopeSummary
 HOLDS = "holds (bounded)"
 
 
-def summarize_scopes(store: Store, asked: Row, passing: Container[int] = ()) -> ScopeSummary:
+def summarize_scopes(store: Store, asked: Row) -> ScopeSummary:
     """Return the summary of a sweep of scopes. Each cause of failure includes its trace's text."""
-    rows = {row["number"]: as_judged(row, passing) for row in store.rows()}
+    rows = {row["number"]: row for row in store.rows()}
     numbered = [*enumerate(product(asked["configurations"], asked["scopes"]))]
     scopes = [scope_entry(n, entry, scope, rows.get(n)) for n, (entry, scope) in numbered]
     causes = []
@@ -63,6 +63,8 @@ def scope_entry(number: int, configuration: Row, scope: str, stored: JobRow | No
         status = row["outcome"]
     elif "suspected" in verdicts.values():
         status = "suspected"
+    elif GateFacts.of(row).has_lost_pass:
+        status = "doubted"
     else:
         status = "closed" if row["outcome"] == "holds" else "not closed"
     return {

@@ -1,9 +1,4 @@
-"""Decides whether a sweep passes, from its stored results.
-
-A `Gate` holds the user's pass criteria: whether warnings fail the sweep (strict mode), and which
-warnings are accepted. The stored results do not depend on these criteria. So a later `report` or
-`--resume` may apply different ones.
-"""
+"""Decides whether a sweep passes, from its stored results and the doubts that a `Gate` accepts."""
 
 from __future__ import annotations
 
@@ -12,104 +7,36 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.plans.rows import OUTCOMES, GateFacts
+from roamcheck.checker.sweeps.plans.configurations import (
+    Configuration,
+    Failure,
+    by_number,
+    stored_configurations,
+)
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS, SweepPlan
 from roamcheck.checker.sweeps.report.migration import reporting_damage, sweep_manifest
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
 from roamcheck.checker.sweeps.schema import (
     FAILING,
-    SETTINGS,
-    JobRow,
     Row,
-    stored_warnings,
 )
-from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.seed_record import planned_seeds
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, HUNT, SCOPES, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.unreached import Unreached
-from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.protocols import PROTOCOLS
 
 from .unreached import unreached_code
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
-
-COLUMNS = (
-    *("number", "network", "label", "scenario", "outcome", "exit_code"),
-    *("warnings", "warning_codes", "warning_subjects", "gate_facts"),
-    *("seed", "place", "protocol", "loss", *SETTINGS),
-    *("fault_model", "complete", "bounded", "states", "verdicts"),
-)
-# Random searches that agree in these columns are judged only once.
-SEARCH_KEYS = ("number", "outcome", "exit_code", "gate_facts", "warnings", "warning_codes")
-EXIT_CODES = {outcome: code for code, outcome in OUTCOMES.items()}
-OLD_ROWS = CodedWarning(
-    Code.OLD_RESULT, "an older release stored this without the codes of warnings; repeat the sweep"
-)
-
-
-class Failure(NamedTuple):
-    """A property that has failed in a configuration. An unreachable goal has no trace."""
-
-    number: int
-    name: str
-    length: int | None
-
-
-@dataclass
-class Configuration:
-    """What the jobs of one configuration, or of one scope, have found."""
-
-    name: str = ""
-    code: ExitCode = ExitCode.HOLDS  # without strict mode
-    has_error: bool = False
-    has_violation: bool = False  # `code` may be an error's, which outranks a violation
-    exploration: JobRow = field(default_factory=JobRow)
-    notices: list[CodedWarning] = field(default_factory=list)
-    doubted: set[str] = field(default_factory=set)  # labels of the warnings that fail strict mode
-    tested: set[str] = field(default_factory=set)
-
-    def add(self, row: JobRow) -> None:
-        # Drop repeated words, since some labels begin with the model's name.
-        words = f"{row.get('network') or ''} {row.get('label') or ''} {row.get('scenario') or ''}"
-        self.name = " ".join(dict.fromkeys(words.split()))
-        code = row.get("exit_code")
-        if code is None:  # the oldest grids have only an outcome
-            code = EXIT_CODES.get(row["outcome"], ExitCode.UNDECIDED)
-        self.code = worst([self.code, ExitCode(code)])
-        self.has_error |= row.get("outcome") == "error"
-        self.has_violation |= code == ExitCode.VIOLATED
-        if row.get("seed") is None:
-            self.exploration = row
-        facts = GateFacts(**json.loads(row.get("gate_facts") or "{}"))
-        unlisted = (CodedWarning.stored(label, text) for label, text in facts.unlisted)
-        warnings = [OLD_ROWS] if row.get("warning_codes") is None else stored_warnings(row)
-        self.notices = [*dict.fromkeys([*self.notices, *warnings, *unlisted])]
-        self.doubted.update(facts.doubts, [OLD_ROWS.label])
-        self.tested.update(facts.tested)
-
-    @property
-    def outcome(self) -> str:
-        """The outcome of the configuration's worst job."""
-        if self.has_violation:
-            return "violated"
-        if self.has_error:
-            return "error"
-        if self.exploration.get("outcome") == "not-applicable":
-            return "not-applicable"
-        return OUTCOMES.get(self.code, "error")
-
-    @property
-    def doubts(self) -> list[CodedWarning]:
-        return [each for each in self.notices if each.label in self.doubted]
 
 
 @dataclass(frozen=True)
@@ -133,15 +60,15 @@ class SweepVerdict:
         return [warning for each in self.configurations.values() for warning in each.doubts]
 
     @cached_property
-    def lenient_code(self) -> ExitCode:
+    def code_apart_from_doubts(self) -> ExitCode:
         codes = {each.code for each in self.configurations.values()}
-        if self.missing or self.has_ended_early:
+        if self.unfinished or self.unchecked:
             codes.add(ExitCode.UNDECIDED)
         return worst(codes)
 
     @cached_property
     def unchecked(self) -> list[str]:
-        """The protocols to which no scenario or property applies. They fail a strict sweep.
+        """The protocols to which no scenario or property applies. They leave a sweep undecided.
 
         `--protocol all` asks for whichever protocols apply, so one of them is enough.
         """
@@ -155,21 +82,26 @@ class SweepVerdict:
 
     @property
     def exit_code(self) -> ExitCode:
-        code = self.gate.exit_code(self.lenient_code, self.doubts)
-        return worst([code, ExitCode.UNDECIDED]) if self.gate.is_strict and self.unchecked else code
+        return self.gate.exit_code(self.code_apart_from_doubts, self.doubts)
 
     @property
     def passes_strict(self) -> bool:
-        return not self.reasons
+        """Whether the sweep passes with only the doubts accepted that `accept` names."""
+        return replace(self, gate=self.gate.strictly()).exit_code is ExitCode.HOLDS
+
+    def accepting_all(self) -> SweepVerdict:
+        return replace(self, gate=self.gate.accepting_all())
+
+    def outcome_of(self, configuration: Configuration) -> str:
+        """Return the configuration's outcome, or "doubted" if it holds but for a doubt."""
+        is_doubted = configuration.outcome == "holds" and self.gate.objections(configuration.doubts)
+        return "doubted" if is_doubted else configuration.outcome
 
     @cached_property
-    def passing(self) -> set[int]:
-        """The numbers of the configurations that pass in strict mode, given what is accepted."""
-        return {
-            number
-            for number, each in self.configurations.items()
-            if each.code is ExitCode.HOLDS and not self.gate.objections(each.doubts)
-        }
+    def accepted_by_files(self) -> tuple[str, ...]:
+        """The labels of the warnings that scenarios accept themselves, wherever they are given."""
+        labels = {label for each in self.configurations.values() for label in each.accepted}
+        return tuple(sorted(labels - {each.label for each in self.doubts}))
 
     @cached_property
     def notices(self) -> list[CodedWarning]:
@@ -186,12 +118,12 @@ class SweepVerdict:
 
     @cached_property
     def reasons(self) -> list[str]:
-        """Why the sweep does not pass in strict mode."""
-        nouns = {ExitCode.VIOLATED: "a violation", ExitCode.HOLDS: "a warning"}
+        """Why the sweep does not pass."""
+        nouns = {ExitCode.VIOLATED: "a violation", ExitCode.HOLDS: "a doubt"}
         counts = Counter(
             nouns.get(each.code, "a failed job" if each.has_error else "an undecided search")
-            for number, each in self.configurations.items()
-            if number not in self.passing
+            for each in self.configurations.values()
+            if self.gate.exit_code(each.code, each.doubts) is not ExitCode.HOLDS
         )
         reasons = [f"{noun} in {plural(n, 'configuration')}" for noun, n in counts.items()]
         reasons += (f"nothing was checked for {name}" for name in self.unchecked)
@@ -206,17 +138,13 @@ class SweepVerdict:
             return f"{plural(self.missing, 'job')} missing"
         return "the sweep has not finished" if self.has_ended_early else ""
 
-    @property
-    def passes_warnings_aside(self) -> bool:
-        return self.lenient_code is ExitCode.HOLDS and not (self.gate.is_strict and self.unchecked)
-
     def to_json(self) -> Row:
         return {
             "exit_code": int(self.exit_code),
             "passes_strict": self.passes_strict,
             "reasons": self.reasons,
             **warnings_json(self.notices),
-            **self.gate.to_json(self.notices),
+            **replace(self.gate, of_model=self.accepted_by_files).to_json(self.notices),
         }
 
     @cached_property
@@ -224,16 +152,8 @@ class SweepVerdict:
         return self.gate.unused(self.notices)
 
     def configuration_json(self, number: int) -> Row:
-        """Return the entries of a configuration's JSON result that depend on the pass criteria."""
-        if self.gate == Gate():
-            return {}
-        own = self.configurations[number]
-        return {
-            "exit_code": int(self.gate.exit_code(own.code, own.doubts)),
-            "passes_strict": number in self.passing,
-            "accepted": self.gate.accepted(own.notices),
-            "unused_accepts": self.unused_accepts,
-        }
+        """Return the entries of a configuration's JSON result that depend on the whole sweep."""
+        return {"unused_accepts": self.unused_accepts} if self.gate.accept else {}
 
 
 def judge_sweep(
@@ -253,25 +173,19 @@ def judge_sweep(
     if kind == DEVIATIONS:
         return replace(judge_conclusion(store, gate), kind=kind, asked=manifest["asked"])
     stored = store.stored()
-    parts = store.summarize(distinct_rows, COLUMNS)
-    texts = {text for own, _ in parts for text in own}
-    rows: list[JobRow] = [*map(json.loads, sorted(texts))]
+    with reporting_damage(store.location):
+        configurations, failures = stored_configurations(store)
     if plan is not None and kind in (NETWORK, PROBABILITY):
         numbers = {stored.firsts[job.key].number for job in plan.jobs if job.key in stored.firsts}
-        rows = [row for row in rows if row["number"] in numbers]
+        configurations = {n: each for n, each in configurations.items() if n in numbers}
         missing = len(plan.jobs) - len(numbers)
     else:
         missing = max(0, manifest["questions"] - stored.explorations)
         missing += stored.missing_searches(planned_seeds(manifest) or 0)
-    with reporting_damage(store.location):
-        configurations = by_number(rows)
     if kind == SCOPES:
-        count = len(manifest["asked"]["scopes"])
-        entries = len(manifest["asked"]["configurations"])
-        for index in range(entries):
-            drop_refuted([each for n, each in configurations.items() if n // count == index])
-        missing = max(missing, count * entries - len(configurations))
-    failures = [each for _, own in parts for each in own if each.number in configurations]
+        planned = len(manifest["asked"]["scopes"]) * len(manifest["asked"]["configurations"])
+        missing = max(missing, planned - len(configurations))
+    protocols = {row.get("protocol") or "" for each in configurations.values() for row in each.rows}
     audited: dict[int, int] = {}
     if kind == SCENARIOS and all(each.code is ExitCode.HOLDS for each in configurations.values()):
         with reporting_damage(store.location):
@@ -283,14 +197,14 @@ def judge_sweep(
         missing,
         kind=kind,
         asked=manifest["asked"],
-        failures=failures,
-        unreached=unreached_code(store, {row.get("protocol") or "" for row in rows}),
+        failures=[each for each in failures if each.number in configurations],
+        unreached=unreached_code(store, protocols),
         audited=audited,
     )
 
 
 def audited_steps(tables: Iterable[pa.Table]) -> dict[int, int]:
-    """Return the steps that the audit has confirmed in each exploration that holds, by number.
+    """Return the steps that the audit has confirmed in each exploration, by number.
 
     The count comes from the stored result, since earlier releases chose other checks to audit.
     """
@@ -298,7 +212,7 @@ def audited_steps(tables: Iterable[pa.Table]) -> dict[int, int]:
         row["number"]: (json.loads(row["result"] or "{}").get("audit") or {}).get("steps", 0)
         for table in tables
         for row in table.filter(table["seed"].is_null()).to_pylist()
-        if row["outcome"] == "holds"
+        if row["outcome"] != "not-applicable"
     }
 
 
@@ -324,70 +238,3 @@ def json_failures(result: Row) -> list[Failure]:
         for name, each in result["properties"].items()
         if each["required"] and each["verdict"] in FAILING
     ]
-
-
-def distinct_rows(tables: Iterable[pa.Table]) -> tuple[set[str], set[Failure]]:
-    """Return the distinct rows as JSON texts, and the properties that failed.
-
-    The texts are few, since the rows of one configuration's seeds hardly differ.
-    """
-    texts = set[str]()
-    failures = set[Failure]()
-    for table in tables:
-        failures.update(shortest_failures(table))
-        for row in table_rows(without_repeats(table.drop_columns("verdicts"))):
-            if row["seed"] is not None:
-                row |= {"seed": 0, "states": 0}  # so that searches in different tables match
-            texts.add(json.dumps(row))
-    return texts, failures
-
-
-def without_repeats(table: pa.Table) -> pa.Table:
-    """Drop the rows that repeat another's SEARCH_KEYS, since Python reads millions too slowly."""
-    import pyarrow.compute as pc
-
-    keys = {"is_search": table["seed"].is_valid()}
-    for name in {*SEARCH_KEYS} & {*table.column_names}:  # an older release has fewer
-        column = table[name]
-        keys[name] = pc.binary_join(column, "\0") if pa.types.is_list(column.type) else column
-    numbered = pa.table(keys | {"row": pa.array(range(len(table)), pa.int64())})
-    firsts = numbered.group_by([*keys], use_threads=False).aggregate([("row", "min")])
-    return table.take(firsts["row_min"])
-
-
-def shortest_failures(table: pa.Table) -> list[Failure]:
-    import pyarrow.compute as pc
-
-    failed = table.select(["number", "verdicts"]).filter(pc.equal(table["outcome"], "violated"))
-    lists = failed["verdicts"].combine_chunks()
-    entries = pa.Table.from_struct_array(lists.flatten())
-    entries = entries.append_column("number", failed["number"].take(lists.value_parent_indices()))
-    entries = entries.filter(pc.is_in(entries["verdict"], pa.array(FAILING)))
-    groups = entries.group_by(["number", "property"], use_threads=False)
-    rows = groups.aggregate([("length", "min")]).to_pylist()
-    return [Failure(row["number"], row["property"], row["length_min"]) for row in rows]
-
-
-def by_number(rows: Iterable[JobRow]) -> dict[int, Configuration]:
-    configurations: dict[int, Configuration] = defaultdict(Configuration)
-    for row in rows:
-        configurations[row["number"]].add(row)
-    return dict(sorted(configurations.items()))
-
-
-def drop_refuted(scopes: Sequence[Configuration]) -> None:
-    """Drop the warnings that another network size (scope) disproves, as the `check` command does.
-
-    For example, a small scope may warn that a move never happens. That warning is dropped if the
-    move happens in a larger scope that passes.
-    """
-    closed = [each for each in scopes if each.code is ExitCode.HOLDS]
-
-    def is_refuted(warning: CodedWarning) -> bool:
-        if warning.code is Code.VACUOUS:
-            return any(warning.subject in each.tested for each in closed)
-        is_refutable = warning.code in (Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP)
-        return is_refutable and any(warning not in e.notices for e in closed)
-
-    for scope in scopes:
-        scope.notices = [each for each in scope.notices if not is_refuted(each)]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from roamcheck.checker.counterexamples.wording.display import display_heading
@@ -18,18 +19,16 @@ from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.assumptions import given_readings, in_words
+from roamcheck.checker.sweeps.plans.configurations import Configuration, Failure
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.report.summaries.comparison import is_required
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary, Summary
-from roamcheck.checker.sweeps.report.summaries.verdict import (
-    OLD_ROWS,
-    Configuration,
-    Failure,
-    SweepVerdict,
-)
+from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.schema import SETTINGS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
 from roamcheck.checker.verdicts.ending import Ending, Word
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import UNFINISHED
 
 from .limits import assumptions, merged, some_of, stored_facts
 from .overview import scenario_noun
@@ -42,6 +41,7 @@ OUTCOMES = {
     "violated": "fails",
     "error": "ends in an error in",
     "undecided": "is undecided in",
+    "doubted": "has a doubt in",
     "holds": "passes",
     "not-applicable": "does not apply to",
 }
@@ -57,17 +57,19 @@ def sweep_ending(
     gate = verdict.gate
     if isinstance(verdict, SweepVerdict):
         ending = checks_ending(verdict)
-        objections = verdict.doubts
+        doubts = verdict.doubts
+        gate = replace(gate, of_model=verdict.accepted_by_files)
     else:
         from .hunt_endings import hunts_ending  # slow to import
 
         ending = hunts_ending(verdict, summary if isinstance(summary, HuntSummary) else None)
-        objections = verdict.notices
-    has_passed = verdict.passes_warnings_aside
-    if has_passed and gate.is_strict and not verdict.passes_strict:
-        ending = ending._replace(word=Word.NOT_PASSED, refused=gate.refused(objections))
-        if isinstance(verdict, SweepVerdict):
-            ending = ending._replace(headline=f"but for warnings, {ending.headline}")
+        doubts = verdict.notices
+    objections = gate.objections(doubts)
+    has_passed = verdict.accepting_all().exit_code is ExitCode.HOLDS
+    if has_passed and verdict.exit_code is not ExitCode.HOLDS:
+        labels = {each.label for each in objections}
+        cause = next(each for each in verdict.notices if each.label in labels).partition("\n")[0]
+        ending = ending._replace(word=Word.NOT_PASSED, cause=cause, refused=gate.refused(doubts))
     if verdict.unfinished:
         resume = "--resume" if is_command else "resume=True"
         ending = ending.adding(
@@ -77,17 +79,13 @@ def sweep_ending(
     excused = {each.label for each in gate.objections(verdict.notices)}
     excused -= {each.label for each in objections}
     warnings = [each for each in verdict.notices if each.label not in excused]
-    # Give no advice for rows of an old release, since no option can make them pass.
-    facts = gate.facts(warnings, has_passed and OLD_ROWS not in objections, is_command=is_command)
+    facts = gate.facts(warnings, has_passed, is_command=is_command)
     return ending.adding(*facts)._replace(exit_code=verdict.exit_code)
 
 
 def checks_ending(verdict: SweepVerdict) -> Ending:
-    configurations = verdict.configurations.values()
-    counts = Counter(each.outcome for each in configurations)
-    word = Word.of(verdict.lenient_code, has_failed=counts["violated"] > 0)
-    if word is Word.PASSED and not (counts["holds"] and verdict.passes_warnings_aside):
-        word = Word.UNDECIDED
+    counts = Counter(map(verdict.outcome_of, verdict.configurations.values()))
+    word = Word.of(verdict.exit_code, has_failed=counts["violated"] > 0)
     return Ending(
         word,
         "; ".join(tallies(verdict)) or "no configuration has a result",
@@ -107,7 +105,7 @@ def tallies(verdict: SweepVerdict) -> Iterator[str]:
     for each in verdict.configurations.values():
         row = each.exploration
         subject = row.get("protocol") or row.get("network") or "the sweep"
-        by_subject.setdefault(subject, Counter())[each.outcome] += 1
+        by_subject.setdefault(subject, Counter())[verdict.outcome_of(each)] += 1
     nouns = {SCOPES: "scope", SCENARIOS: scenario_noun(verdict.asked)}
     for subject, counts in sorted(by_subject.items(), key=lambda item: not item[1]["violated"]):
         total = plural(counts.total(), nouns.get(verdict.kind, "configuration"))
@@ -158,7 +156,9 @@ def cause_of(verdict: SweepVerdict) -> str:
     failing = [title_of(c) for c in verdict.configurations.values() if c.outcome == "violated"]
     if any(failing):
         return f"a required property can be violated ({some_of(failing)})"
-    return f"nothing was checked for {some_of(verdict.unchecked)}" if verdict.unchecked else ""
+    if verdict.unchecked:
+        return f"nothing was checked for {some_of(verdict.unchecked)}"
+    return next((each.partition("\n")[0] for each in verdict.doubts if each.code in UNFINISHED), "")
 
 
 def title_of(configuration: Configuration) -> str:
@@ -178,8 +178,9 @@ def outcome_facts(verdict: SweepVerdict) -> Iterator[Fact]:
     if len(failed) > 1:
         ranked = sorted(failed.items(), key=lambda item: (-item[1], item[0]))
         yield Fact("violated", ", ".join(f"{name} in {count:,}" for name, count in ranked))
-    for outcome in ("error", "undecided"):
-        yield Fact(outcome, some_of([title_of(c) for c in configurations if c.outcome == outcome]))
+    for outcome in ("error", "undecided", "doubted"):
+        titles = [title_of(each) for each in configurations if verdict.outcome_of(each) == outcome]
+        yield Fact(outcome, some_of(titles))
     explorations = [each.exploration for each in configurations if each.exploration.get("states")]
     if verdict.kind in (NETWORK, SCENARIOS) and explorations:
         if cut := sum(not row["complete"] for row in explorations):

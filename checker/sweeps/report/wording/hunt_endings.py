@@ -46,14 +46,12 @@ def hunts_ending(verdict: HuntsVerdict, summary: HuntSummary | None) -> Ending:
         headline = failure_headline(verdict, causes, summary.hunts if summary else [])
         cause = cause_text(verdict, causes)
     else:
-        word = Word.PASSED if verdict.passes_warnings_aside else Word.UNDECIDED
+        reasons = verdict.accepting_all().reasons  # `sweep_ending` adds the doubts
+        word = Word.UNDECIDED if reasons else Word.PASSED
         sought = "regression" if counts.inherited.total() else "violation"
         found = f"no {sought}" if word is Word.PASSED else f"no confirmed {sought}"
         headline = f"{found} in {runs_text(verdict)}; this is not a proof"
-        cause = "" if verdict.unfinished else some_of(verdict.accepting_all().reasons)
-        if word is Word.PASSED and not verdict.gate.is_strict:
-            word = Word.UNDECIDED
-            cause = strict_advice(verdict)
+        cause = "" if verdict.unfinished else some_of(reasons)
     hunts = summary.hunts if summary else [None] * len(verdict.configurations)
     bounds = [
         hunt_overview.completed_bounds(stored_facts(entry), verdict.asked, entry, hunt)
@@ -87,13 +85,6 @@ def hunts_ending(verdict: HuntsVerdict, summary: HuntSummary | None) -> Ending:
         facts.insert(0, Fact("violated", ", ".join(violated)))
     aside = ["assumes"] if word is Word.FAILED else []
     return Ending(word, headline, cause, facts=facts, aside=aside)
-
-
-def strict_advice(verdict: HuntsVerdict) -> str:
-    """Say how a hunt without a failure can pass. Without `--strict`, its exit code is 3."""
-    found = "no failure counts" if verdict.counts.inherited.total() else "no run failed"
-    condition = "" if verdict.passes_strict else " once the warnings are fixed or accepted"
-    return f"{found}; --strict makes this a pass{condition}"
 
 
 def runs_text(verdict: HuntsVerdict) -> str:

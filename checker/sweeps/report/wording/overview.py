@@ -23,9 +23,8 @@ from roamcheck.checker.sweeps.report.summaries.kinds import (
     ProbabilitySummary,
 )
 from roamcheck.checker.sweeps.report.summaries.rates import with_rate
-from roamcheck.checker.sweeps.schema import FAILING, SETTINGS, fails_only_strict
+from roamcheck.checker.sweeps.schema import FAILING, SETTINGS
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.gate import NOT_STRICT
 from roamcheck.spec.properties import FAILURES, PROPERTIES
 
 from . import probabilities
@@ -155,8 +154,6 @@ def outcome_sentence(name: str, counts: Counter[str]) -> str:
     parts[0] += f" of {plural(total, 'configuration')}"
     if counts["holds_bounded"]:
         parts[-1] += f" ({counts['holds_bounded']:,} only within the model's bounds)"
-    if counts["holds_not_strict"]:
-        parts[-1] += f", but {counts['holds_not_strict']:,} of those {NOT_STRICT}"
     *others, last = parts
     return f"{name} {', '.join(others)}{' and ' if others else ''}{last}."
 
@@ -385,8 +382,6 @@ def format_verdict(row: Row | None, combination: Row) -> str:
     # A property that holds has a reason ("why") only if it holds vacuously.
     if row["verdict"] == "holds" and row["why"]:
         notes.append("vacuous")
-    elif row["verdict"] == "holds" and fails_only_strict(combination):
-        notes.append("not strict")
     return f"{status} ({', '.join(notes)})" if notes else status
 
 

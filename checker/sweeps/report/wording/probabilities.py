@@ -12,8 +12,7 @@ from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.summaries.probabilities import SETTINGS
-from roamcheck.checker.sweeps.schema import JobRow, fails_only_strict, shown_warnings
-from roamcheck.checker.verdicts.gate import NOT_STRICT
+from roamcheck.checker.sweeps.schema import JobRow, shown_warnings
 
 
 def result_sentence(rows: Sequence[JobRow]) -> str:
@@ -21,12 +20,10 @@ def result_sentence(rows: Sequence[JobRow]) -> str:
     phrases = {
         "violated": "a required property can be violated in {}",
         "holds": "all hold with probability 1 in {}",
-        "undecided": "the bounds do not tell in {}",
+        "undecided": "bounds or doubts leave it open in {}",
         "not-applicable": "the protocol does not apply in {}",
         "error": "an error ended {}",
     }
-    if doubtful := sum(map(fails_only_strict, rows)):
-        phrases["holds"] += f", but {doubtful:,} of those {NOT_STRICT}"
     parts = [phrase.format(f"{counts[key]:,}") for key, phrase in phrases.items() if counts[key]]
     outcomes = "; ".join(parts) or "none has a result"
     return (

@@ -13,7 +13,6 @@ from roamcheck.checker.sweeps.schema import (
     Row,
     shown_warnings,
 )
-from roamcheck.checker.verdicts.gate import NOT_STRICT
 
 COLUMNS = ("scope", "result", "states", "idle", "seconds")
 LEGEND = (
@@ -26,13 +25,18 @@ GRAPH_LEGEND = (
     " 2 of them between two idle states. One that is called limited has only as many moves as"
     " its model allows, and n3-moves2 has at most 2 moves in all."
 )
-SHOWN_STATUSES = {"closed": "fully explored", "not closed": "not fully explored"}
+SHOWN_STATUSES = {
+    "closed": "fully explored",
+    "not closed": "not fully explored",
+    "doubted": "in doubt",
+}
 # STATUSES and VERDICTS are in the report's order, the worst first.
 STATUSES = {
     "violated": "violates a property in",
     "error": "ends in an error in",
     "suspected": "may never become idle in",
     "not closed": "is undecided in",
+    "doubted": "has a doubt in",
     "not run": "has not been checked in",
     "closed": HOLDS + " in",
 }
@@ -61,8 +65,6 @@ def result_sentence(label: str, scopes: Sequence[Row]) -> str:
     counts = Counter(row["status"] for row in scopes)
     parts = [f"{phrase} {counts[status]}" for status, phrase in STATUSES.items() if counts[status]]
     parts[0] += f" of {plural(len(scopes), 'scope')}"
-    if doubtful := sum(row["holds_not_strict"] for row in scopes):
-        parts[-1] += f", but {doubtful} of those {NOT_STRICT}"
     *others, last = parts
     return f"{label} {', '.join(others)}{' and ' if others else ''}{last}."
 

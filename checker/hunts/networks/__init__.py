@@ -5,6 +5,7 @@ A run depends only on the settings and its seed, so any process can take any see
 compiling the whole model. Imports go down this list:
 
     search.py          counts the runs, and makes the result
+    trials.py          adds runs with the faults that the user has neither allowed nor ruled out
     graph_hunter.py    turns a seed into a run, and a failing run into a finding (`findings.py`)
     slow_path.py       compiles the model instead, for programs and for a few small graphs
     system.py          loads and validates a hunt

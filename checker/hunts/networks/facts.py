@@ -43,6 +43,7 @@ class RunReview:
                 f"some work is not judged in a run that {rests_only_after(run.rested_only_after)}"
             )
             warnings[text] = CodedWarning(Code.NEVER_RESTS, text)
+        warnings |= {each.name: each.warning for each in run.doubts if not each.warning.subject}
         hops = [*run.hops.items()] if isinstance(run, SearchedRun) else []
         hops += run.exercise.hops.items() if run.exercise else ()
         facts = RunFacts(
@@ -50,6 +51,8 @@ class RunReview:
             shortfalls=sorted({each for each, has_hop in hops if not (has_hop or run.failures)}),
             refuted=sorted({str(each) for each, has_hop in hops if has_hop}),
             warnings=warnings,
+            # A doubt about one property is left out if all properties are violated anyway.
+            observed=[each.warning for each in run.doubts if each.warning.subject],
             unjudged={name: self.never_judged_warning(name) for name in unjudged},
             false_in_cycle=run.false_in_cycle,
             unreached_goals=[name for name in self.goals if name not in run.reached],
@@ -61,7 +64,7 @@ class RunReview:
             facts = replace(
                 facts,
                 far_limits=exercise.far_limits,
-                observed=exercise.warnings,
+                observed=[*facts.observed, *exercise.warnings],
                 supported=sorted(exercise.supported.difference(Shortfall.ALL)),
                 shortfalls=sorted([*facts.shortfalls, *exercise.supported & {*Shortfall.ALL}]),
                 refuted=sorted([*facts.refuted, *map(str, exercise.refuted)]),

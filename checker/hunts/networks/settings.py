@@ -22,7 +22,7 @@ from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import summarize
-from roamcheck.model.network import Network
+from roamcheck.model.network import PROGRAM_SETTINGS, Network
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -59,6 +59,7 @@ class NetworkHunt:
     takes_graph: bool = True  # if not, `topology` only describes the model's own network
     params: Mapping[str, object] = field(default_factory=dict)  # without the graph
     overrides: Mapping[str, Any] = field(default_factory=dict)  # keywords of the `Network`
+    tried: Mapping[str, Any] = field(default_factory=dict)  # the keywords that a trial adds
     selected: tuple[str, ...] = ()  # the properties that were requested by name
     strategy: str = "hypothesis"
     max_steps: int | None = None
@@ -157,6 +158,8 @@ class NetworkHunt:
         context = self.import_context
         with nullcontext() if context is None else context.imports():
             system = self.factory.system(self.arguments(graph)).assuming(**self.overrides)
+        if self.tried:
+            system = system.trying(self.tried)
         return replace(system, import_context=context, has_drawn_graph=True).select(self.selected)
 
     def network(self, graph: Graph) -> Network:
@@ -164,7 +167,10 @@ class NetworkHunt:
         factory = self.factory
         with model_errors(factory.file or factory.function):
             network = build_network(factory.name, factory.function, self.arguments(graph))
-        return replace(network, **self.overrides) if self.overrides else network
+        # Only a compiled graph has programs, and `system` gives them their settings.
+        tried = {key: value for key, value in self.tried.items() if key not in PROGRAM_SETTINGS}
+        keywords = {**self.overrides, **tried}
+        return replace(network, **keywords) if keywords else network
 
 
 def is_refusal(error: RoamcheckError) -> bool:

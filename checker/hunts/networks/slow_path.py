@@ -40,7 +40,7 @@ from roamcheck.nodes.warning_codes import CodedWarning
 
 from .counterexamples.shrinking import QUICKLY_COMPILED, SMALL
 from .monitors.judgement import generalized
-from .runs import Exercise, FastRun
+from .runs import Doubt, Exercise, FastRun
 from .settings import NetworkHunt, Refusal
 from .system import system_for
 
@@ -81,6 +81,7 @@ class SearchedRun(HuntRun):
     false_in_cycle: tuple[str, ...] = ()
     convergence: None = None
     exercise: Exercise | None = None
+    doubts: tuple[Doubt, ...] = ()
     longest_pause: int = 0
     pause_was_truncated: bool = False
     refusals: tuple[Refusal, ...] = ()

@@ -23,6 +23,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import hop_claims
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.unstated import ATOMIC_HANDLERS
 from roamcheck.checker.explorer.forward_runs import ForwardReport
 from roamcheck.checker.explorer.live_runs import fails_to_start
 from roamcheck.checker.explorer.monitor import INVARIANTS
@@ -53,7 +54,7 @@ from .deviations.driver import ENGINE, found_verdicts, use_common_clock
 from .deviations.outcomes import NEVER_QUIESCENT
 from .deviations.runner import failing, failure_of
 from .deviations.scrutiny import SearchCoverage, ThoroughObserver
-from .random_deviations import LateFaultPrompter, RandomPrompter
+from .random_deviations import CuttingPrompter, LateFaultPrompter, RandomPrompter
 
 # A *spot check* replays a few steps on the guarded model. It costs as much as a whole live run, so
 # only one seed in 16 gets it.
@@ -61,6 +62,9 @@ SEEDS_PER_SPOT_CHECK = 16
 SPOT_CHECKED_NODES = 5  # larger networks have too many initial states for a spot check
 RETRY_STEPS = 1_000  # no further try begins after this many steps in runs with deviations
 LATE_FAULTS = (2, 3, 3, 5)  # the number of added faults is drawn from these; each costs a run
+# Random deviations seldom cut a step short. So if the hunt tries that fault by itself, all but one
+# try in this many have no other deviation.
+CUTTING_PERIOD = 4
 DROPPING_STEPS = 30_000  # the step budget for retrying a failure with fewer deviations
 NOT_REPEATED = Unknown("a run fails on live objects, but not in the guarded model")
 
@@ -172,10 +176,17 @@ class ProgramHunt:
         def prompter(number: int) -> Prompter:
             return RandomPrompter(natural, OwnRandom(f"{seed} {number}"), self.is_uniform)
 
+        def cutter(number: int) -> Prompter:
+            return CuttingPrompter(natural, OwnRandom(f"{seed} cut {number}"))
+
+        is_cut_tried = ATOMIC_HANDLERS.keyword in self.builder.system.tried
         budget = self.steps + RETRY_STEPS
         for number in range(tries):
             if failing(last) or self.steps >= budget:
                 break
+            if is_cut_tried and (seed + number) % CUTTING_PERIOD:
+                last = self.execute(live, partial(cutter, number))
+                continue
             last = self.execute(live, partial(prompter, number))
             if not failing(last):
                 last = self.late_failure(model, live, natural, last, f"{seed} {number}") or last

@@ -191,3 +191,29 @@ class LateFaultPrompter(RandomPrompter):
             return self.repeater.move(execution, natural)
         self.repeater = None
         return self.fault(execution, natural, execution.faults())
+
+
+class CuttingPrompter(RandomPrompter):
+    """Crashes a node within a random step of the natural run, and makes no other deviation.
+
+    Only a step that sends can be cut short, so the crash is offered at several points in a row.
+    """
+
+    def __init__(self, natural: ImprovisedExecution, rng: Random) -> None:
+        super().__init__(natural, rng, is_uniform=True)
+        self.next_point = rng.randrange(self.last_point - PATIENCE)
+        self.last_point = self.next_point + PATIENCE
+
+    @override
+    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+        return self.rng.randrange(count) if kind is None else 0
+
+    @override
+    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+        now = execution.point.number
+        if natural is None or not self.next_point <= now <= self.last_point:
+            return None
+        self.next_point = now + 1
+        if (key := execution.alternatives.cut_short(natural)) is None:
+            return None
+        return Take(execution.point, key, (DeviationKind.FAULT,), length=self.length(execution))

@@ -165,7 +165,7 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[CodedW
     omits_only_islands = topology is not None and topology.largest_group <= built
     if len(built) < (size := len(hunt.sample(hunt.nodes[-1]))) and not omits_only_islands:
         yield CodedWarning(
-            Code.PARTIAL_GRAPH,
+            Code.FEWER_NODES,
             f"the network for a graph of {size} nodes has only {plural(len(built), 'node')}",
         )
     if topology is None:

@@ -53,8 +53,9 @@ WALL_SECONDS = 120  # after which a mutant that waits for ever counts as killed
 # The files to mutate, and the cheap tests about them. Both may use braces, as in a shell.
 TARGETS = {
     "checker/sweeps/{report/summaries/delivery,report/summaries/verdict,runners/tasks}.py"
+    " checker/sweeps/plans/{configurations,gating}.py"
     " checker/sweeps/plans/hunts/{results,verdict,delivery}.py": """
-        checker/sweeps/plans/test_{delivery,hunt_sweeps,workloads}.py
+        checker/sweeps/plans/test_{delivery,gating,hunt_sweeps,workloads}.py
         checker/sweeps/report/{test_hunt_report,wording/test_sweep_endings,engines/test_sums}.py
         checker/sweeps/{plans/test_hunt_tallies,runners/test_tasks}.py
         checker/sweeps/report/summaries/test_{gathered_verdicts,shares,strict_hunts,verdict}.py
@@ -70,7 +71,7 @@ TARGETS = {
     """,
     "checker/verdicts/{gate,verdict,vacuity}.py checker/core/results/assembly.py": """
         checker/{verdicts,core/results/test_assembly.py} agreement/test_gate.py
-        app/test_{plain_results,strict_summaries}.py
+        app/test_{plain_results,doubt_summaries}.py
     """,
     "checker/engines/liveness/{fairness,properties}.py": """
         checker/engines/liveness/test_{cycles_of_moves,lateness,networks,optimizations}.py

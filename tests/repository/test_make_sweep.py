@@ -11,11 +11,12 @@ from roamcheck.checker.sweeps.comparison.stages import Stages
 from support.commands import roamcheck
 
 MAKEFILE = Path(__file__).parents[2] / "Makefile"
-# Logs its arguments. As `sweep`, it writes the totals and exits with the given code.
+# Logs its arguments. `sweep` writes the totals, and exits with the given code, like `report`.
 # The measurement of delivery has no totals and no violations.
 STAND_IN = """#!/bin/sh
 printf "'%s' " "$@" >> calls; echo >> calls
 test "$1" = compare && {{ test {failed} != comparison || exit 3; exit {code}; }}
+test "$1" = report && test "$2" != build/sweep/loss && exit {code}
 test "$1" = sweep || exit 0
 for totals; do :; done
 test "$totals" = build/sweep/loss && {{ test {failed} != loss; exit; }}
@@ -106,8 +107,9 @@ def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     assert len(promised + silent + erased) < 400, "the target would take too long"
     # One small scenario is enough to have rows to report.
     small = ["sweep", "figure-1b", "--master=none", "--out=build/sweep/small"]
-    assert roamcheck(*small, cwd=tmp_path).returncode in (0, 1)
-    assert roamcheck("report", "build/sweep/small", *report[2:], cwd=tmp_path).returncode == 0
+    code = roamcheck(*small, cwd=tmp_path).returncode
+    assert code in (0, 1)
+    assert roamcheck("report", "build/sweep/small", *report[2:], cwd=tmp_path).returncode == code
     assert (tmp_path / "build/sweep/silent-loss.html").exists()
     assert roamcheck(*measurement, "--seeds=1", "--master=none", cwd=tmp_path).returncode == 0
     assert roamcheck(*curve, cwd=tmp_path).returncode == 0

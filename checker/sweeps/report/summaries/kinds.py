@@ -72,7 +72,12 @@ class ParameterSummary(CheckSummary):
 
     combinations: list[Row]
     parameters: list[Row]
+    warning_traces: list[Row]  # the first that show what a check warns of
     suspicions: list[Row]
+
+    @property
+    def examples(self) -> list[Row]:
+        return [*super().examples, *self.warning_traces]
 
 
 class ProbabilitySummary(CheckSummary):

@@ -1,4 +1,4 @@
-"""`sweep --strict` and `report --strict` exit as `check --strict` does."""
+"""`sweep` and `report` exit as `check` does."""
 
 import json
 from pathlib import Path
@@ -90,28 +90,26 @@ def test_sweep_and_report_agree_with_check(words, code, label):
     commands = [
         ("check", *words.split()),
         ("sweep", *words.split(), *HERE, "--resume"),
-        ("report", "out"),
+        ("report", "out", "--strict"),
     ]
     for command in commands:
-        result = roamcheck(*command, "--strict")
+        result = roamcheck(*command)
         assert result.returncode == code, result.stdout + result.stderr
         assert ("--accept" in result.stdout) == bool(label)
         if label:
-            result = roamcheck(*command, "--strict", "--accept", label)
+            result = roamcheck(*command, "--accept", label)
             assert result.returncode == 0
             assert f"accepted {label}" in closing(result.stdout).text
-        assert result.returncode or "would fail" not in " ".join(result.stdout.split())
-    assert roamcheck("report", "out").returncode == 0
+    # The last run of the sweep has accepted the doubt.
+    assert roamcheck("report", "out").returncode == (0 if label else code)
 
 
 @pytest.mark.parametrize("options", [(), ("--loss=0.1",)])
 def test_json_and_page_say_what_was_accepted(options):
-    swept = roamcheck(
-        "sweep", "model.py:grid", "--set=n=1,2", *options, *HERE, "--strict", "--json=-"
-    )
+    swept = roamcheck("sweep", "model.py:grid", "--set=n=1,2", *options, *HERE, "--json=-")
     assert [json.loads(line)["exit_code"] for line in swept.stdout.splitlines()] == [0, 3]
     accept = ("--accept=blind-property", "--accept=real-time")
-    reported = roamcheck("report", "out", "--strict", *accept, "--json=-", "--html=page.html")
+    reported = roamcheck("report", "out", *accept, "--json=-", "--html=page.html")
     record = json.loads(reported.stdout)
     assert (record["exit_code"], record["unused_accepts"]) == (0, ["real-time"])
     assert "blind-property" in record["warning_codes"]
@@ -128,14 +126,14 @@ def test_early_end_hides_neither_a_violation_nor_a_missing_job(
     roamcheck("sweep", "model.py:grid", f"--set=n={n}", *HERE)
     monkeypatch.setattr(SweepPlan, "run", raising(error("gone")))
     assert roamcheck("sweep", "model.py:grid", "--set=n=3", *HERE, "--resume").returncode == swept
-    assert roamcheck("report", "out", "--strict").returncode == reported
+    assert roamcheck("report", "out").returncode == reported
 
 
 @pytest.mark.parametrize(
     "sample", ["b2185363/grid", "c5a61bd/sweep", "0.3.0/odds", "0.6.0/deviations", "0.7.0/scopes"]
 )
 def test_old_rows_keep_their_violation_and_cannot_pass(sample, tmp_path):
-    result = roamcheck("report", copy_sample(*sample.split("/"), tmp_path), "--strict", "--json=-")
+    result = roamcheck("report", copy_sample(*sample.split("/"), tmp_path), "--json=-")
     assert (result.returncode, json.loads(result.stdout)["warning_codes"]) == (1, ["old-result"])
 
 

@@ -257,9 +257,24 @@ def test_leads_to_takes_different_names_as_two_nodes(moves, holds, otherwise):
 
     nodes = {"a": Process("waiting"), "b": Process()}
     result = check(Network(nodes, moves=moves, leads_to=[(waits, enters)]))
-    (result.assert_holds if holds else result.assert_violated)("waits leads to enters")
+    assert result.lenient["waits leads to enters"].status == ("holds" if holds else "violated")
+    assert result.ok is (holds and not otherwise)
     warnings = [text for text in result.warnings if "'p' and 'process' were one node" in text]
     assert [otherwise in text for text in warnings] == ([True] if otherwise else [])
+
+
+def test_leads_to_from_a_sender_to_a_receiver_surely_means_two_nodes():
+    def waits(sender: Process):
+        return sender.phase == "waiting"
+
+    def enters(receiver: Process):
+        return receiver.phase == "critical"
+
+    nodes = {"a": Process("waiting"), "b": Process()}
+    result = check(Network(nodes, moves=[Tell("b", "y")], leads_to=[(waits, enters)]))
+    assert (result.ok, result.warnings) == (True, ())
+    result = check(Network(nodes, moves=[Tell("a", "x")], leads_to=[(waits, enters)]))
+    result.assert_violated("waits leads to enters")
 
 
 @dataclass(frozen=True)

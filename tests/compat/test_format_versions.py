@@ -28,6 +28,7 @@ FILES = {
     "scenario/2": "0.2.0/two-way-chat.toml",
     "scenario/3": "0.5.0/free-filters.toml",
     "scenario/4": "0.6.0/twice.toml",
+    "scenario/5": "accepting/nobody-listens.toml",
     "trace/1": "c5a61bd/traces/turn.jsonl",
     "trace/2": "0.2.0/two-way-chat.phoenix.delivered.jsonl",
     "trace/3": "0.5.0/free-filters.mft-pubsub.delivered.jsonl",
@@ -105,7 +106,12 @@ def test_every_version_that_the_source_knows_has_a_sample():
 
 @pytest.mark.parametrize(
     ("version", "table"),
-    [("scenario/2", "events"), ("scenario/3", "free"), ("scenario/4", "expect")],
+    [
+        ("scenario/2", "events"),
+        ("scenario/3", "free"),
+        ("scenario/4", "expect"),
+        ("scenario/5", "accept"),
+    ],
 )
 def test_scenario_keeps_what_its_version_added(version, table):
     shown = json.loads(output_of("scenarios", "show", sample(version), "--json=-"))

@@ -288,7 +288,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "",
         (
             'format: missing; this version reads format = "roamcheck-scenario/1"'
-            ' to "roamcheck-scenario/4"'
+            ' to "roamcheck-scenario/5"'
         ),
     ),
     (
@@ -296,7 +296,7 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "scenario/x",
         (
             '1: format = "roamcheck-scenario/x": unknown format; this version reads format ='
-            ' "roamcheck-scenario/1" to "roamcheck-scenario/4"'
+            ' "roamcheck-scenario/1" to "roamcheck-scenario/5"'
         ),
     ),
     (
@@ -777,7 +777,7 @@ def test_scenario_error_names_its_file_in_plain_text_and_can_be_pickled() -> Non
     assert (
         str(caught.value)
         == 'a\\n\\x1b[31m.toml: format: missing; this version reads format = "roamcheck-scenario/1"'
-        ' to "roamcheck-scenario/4"'
+        ' to "roamcheck-scenario/5"'
     )
     restored = pickle.loads(pickle.dumps(caught.value))
     assert str(restored) == str(caught.value)

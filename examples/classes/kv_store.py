@@ -7,7 +7,7 @@ when the backup rejects its next request.
 With `local_reads`, the primary answers a read without asking the backup. A deposed primary then
 returns a stale value:
 
-    roamcheck check examples/classes/kv_store.py --strict --set local_reads=true
+    roamcheck check examples/classes/kv_store.py --set local_reads=true
 """
 
 from dataclasses import dataclass

@@ -1,6 +1,6 @@
 """A client retries a request over a lossy link until the server acknowledges it.
 
-Run `roamcheck check --strict` on this file. Add `--set deduplicate=false` to get a counterexample.
+Run `roamcheck check` on this file. Add `--set deduplicate=false` to get a counterexample.
 """
 
 from roamcheck import Network, Node

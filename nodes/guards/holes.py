@@ -25,6 +25,7 @@ from roamcheck.nodes.analysis.origins import (
     origin_of,
     top_level,
 )
+from roamcheck.nodes.analysis.set_usage import called_name
 from roamcheck.nodes.analysis.syntax_trees import Compiled, Function, callable_name, parse_functions
 from roamcheck.nodes.support.inspection import is_routine, stored_attribute
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -281,12 +282,23 @@ def external_uses(
         if is_external(wrapped) and external_name(wrapped) in stubbed:
             continue
         if any(value is other for other in (os.environ, os.getenv, os.putenv)):
-            yield ENVIRON, node.lineno
+            if not is_environment_printed(node, function):
+                yield ENVIRON, node.lineno
         elif value is weakref.finalize and origin_of(function.namespace) is Origin.USER:
             yield FINALIZE, node.lineno
         # The hook sees a direct call. A function that is passed on may be called from C.
         elif is_hidden_call(value) or (is_external(value) and node not in called | assigned):
             yield INDIRECT, node.lineno
+
+
+def is_environment_printed(node: ast.expr, function: Function) -> bool:
+    """Return whether a use of `os.environ` or `os.getenv` reads a value that is only printed."""
+    from .printed import OutputFlow
+
+    flow = OutputFlow(function, function.scope())
+    parent = flow.parents[node]
+    is_getenv = getattr(parent, "func", None) is node and called_name(parent) == "getenv"
+    return flow.is_printed(parent if is_getenv else node)
 
 
 def hash_uses(function: Function) -> Iterator[int]:

@@ -6,7 +6,8 @@ another node, is not. No static scan can tell the two apart.
 
 So such code gets a trial. Before a verdict, a sample of its calls is repeated: once with the shared
 state as it is then, and once with the shared state from before the search. A different result is an
-error. Equal results prove nothing, so they leave a warning.
+error. Equal results prove nothing, so they leave a warning, unless the changed state is a memo of a
+form that `memos.py` knows.
 """
 
 from __future__ import annotations
@@ -51,7 +52,8 @@ class Record(NamedTuple):
 class Trial:
     """The reasons to doubt that some code is pure, and a sample of its calls to repeat."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_memo: Callable[[str], bool]) -> None:
+        self.is_memo = is_memo  # whether the source shows that a changed global affects no result
         self.causes: dict[str, str] = {}  # each reason, by the name to list in `harmless`
         # The advice to show for each clock that was read. The usual advice, to list the cause in
         # `harmless`, could hide a wrong verdict.
@@ -109,6 +111,8 @@ class Trial:
 
     def warnings(self) -> Iterator[CodedWarning]:
         for name, cause in self.causes.items():
+            if self.is_memo(name):
+                continue
             advice = self.advice.get(name, f"if none does, add {declaration(name)}")
             yield CodedWarning(
                 Code.REAL_TIME if name in self.advice else Code.SHARED_STATE,

@@ -1,4 +1,4 @@
-"""What release 0.2.0 rightly passed keeps its exit code, with a warning that fails strict mode."""
+"""What release 0.2.0 rightly passed still passes, or has a doubt that the user can accept."""
 
 import os
 import random
@@ -24,19 +24,27 @@ def own_environment(monkeypatch):
     monkeypatch.setitem(os.environ, "LAST_AMOUNT", "")
 
 
-def test_assertion_in_a_helper_needs_no_warning():
-    assert check(f"{ACCEPTED}:assert_in_helper", strict=True).ok
+HARMLESS = [
+    *("assert_in_helper", "another_helps", "pid_in_logger"),
+    *("timed_handler", "timed_property", "timed_move"),
+]
 
 
-@pytest.mark.parametrize("name", [name for name in MODELS if name != "assert_in_helper"])
-def test_model_passes_with_a_warning_that_fails_strict_mode(name):
+@pytest.mark.parametrize("name", HARMLESS)
+def test_model_that_is_seen_to_be_harmless_needs_no_warning(name):
     result = check(f"{ACCEPTED}:{name}")
+    assert (result.ok, result.warnings) == (True, ())
+
+
+@pytest.mark.parametrize("name", [name for name in MODELS if name not in HARMLESS])
+def test_model_passes_once_its_doubt_is_accepted(name):
+    result = check(f"{ACCEPTED}:{name}", strict=False)
     assert result.ok
-    assert not result.strict().ok
+    assert not result.passes_strict
     if harmless := re.findall(r"add harmless=\['(.+?)'\]", str(result.warnings[0])):
         assert len(result.warnings) == 1
         network = load(f"{ACCEPTED}:{name}").network
-        assert check(replace(network, harmless=harmless), strict=True).ok
+        assert check(replace(network, harmless=harmless)).ok
 
 
 @pytest.mark.parametrize("release", ["0.2.0", "0.3.0"])
@@ -85,7 +93,7 @@ def test_nodes_that_share_a_cached_result_are_refused_and_never_pass_later(make_
     network = reader_and_writer(make_node, lambda: len(table()), lambda: table().update(key=1))
     with pytest.raises(ModelError, match="depends on earlier calls"):
         check(network)
-    assert not check(network, strict=True).ok  # although the table no longer changes
+    assert not check(network).ok  # although the table no longer changes
 
 
 def test_property_that_reads_a_cached_result_of_a_handler_is_refused():
@@ -105,7 +113,7 @@ def test_frozen_nodes_that_share_an_object_are_refused_and_never_pass_later(kind
     network = reader_and_writer(frozen, read, write)
     with pytest.raises(ModelError, match="depends on earlier calls"):
         check(network)
-    assert not check(network, strict=True).ok
+    assert not check(network).ok
 
 
 def test_move_that_stores_the_time_is_refused_before_the_search_grows():
@@ -121,19 +129,17 @@ def test_property_that_tosses_a_coin_is_refused():
         check(Network({"a": frozen(str)}, always=[lambda a: random.random() < 0.5]))
 
 
-def test_deadline_that_has_not_come_fails_strict_mode():
+def test_deadline_that_has_not_come_is_a_doubt():
     node = frozen(lambda _: time.time() < 1e12)
     network = Network({"a": node}, moves=[Tell("a", 1)], always=[lambda a: a.value is not False])
-    assert check(network).ok
-    assert not check(network, strict=True).ok
+    assert check(network).is_refused
 
 
-def test_goal_that_may_lack_a_return_fails_strict_mode():
+def test_goal_that_may_lack_a_return_is_a_doubt():
     def done(a):
         assert a.value != "broken"
         if a.value == "done":
             return True
 
     network = Network({"a": frozen(str)}, sometimes=[done])
-    assert check(network).ok
-    assert not check(network, strict=True).ok
+    assert check(network).is_refused

@@ -38,6 +38,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, top_level
+from roamcheck.nodes.guards.printed import is_global_printed
 from roamcheck.nodes.guards.reachability import CachedFunction, is_declaration
 from roamcheck.nodes.guards.shared_state import SharedState
 from roamcheck.nodes.guards.watches import (
@@ -347,9 +348,9 @@ class OwnGlobals(SharedState):
         The warning is given only if some program reads its virtual clock.
         """
         if self.is_clock_read:
-            paths = real_times(self.scan.watches, {n for code in executed for n in code.co_names})
-            for path in paths:
-                if not self.is_harmless(path):
+            ran = [*executed]
+            for path in real_times(self.scan.watches, {n for code in ran for n in code.co_names}):
+                if not self.is_harmless(path) and not is_global_printed(path, ran, self.scan):
                     yield CodedWarning(Code.REAL_TIME, WARNING.format(path), subject=path)
 
     @override

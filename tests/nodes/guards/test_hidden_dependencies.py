@@ -239,7 +239,7 @@ def test_change_to_shared_state_is_reported(run, kind, module, body, path):
             run(kind, module, body)
     else:
         result = run(kind, module, body)
-        assert result.ok
+        assert result.is_refused
         assert any(path in warning for warning in result.warnings)
 
 
@@ -249,9 +249,101 @@ def test_property_that_depends_on_earlier_calls_is_refused(run, kind, module, bo
         run(kind, module, body)
 
 
-@pytest.mark.parametrize("kind", PROPERTIES)
-def test_property_may_memoize_in_a_dict(run, kind):
-    assert run(kind, "X = {}", "if n not in X: X[n] = n < 9\nif not X[n]: return False").ok
+def passes(run, *case):
+    try:
+        return run(*case).ok
+    except ModelError:
+        return False
+
+
+def memo(*lines, parameters="k"):
+    return f"X = {{}}\ndef f({parameters}):\n" + indent("\n".join(lines), "    ")
+
+
+FILLED = "if k not in X: X[k] = 2 * k", "return X[k]"
+MEMOS = [
+    ("X = {}", "if n not in X: X[n] = n < 9\nif not X[n]: return False"),
+    ("X = {}", "key = self.n, n\nif key not in X:\n    t = self.n + n\n    X[key] = t\nX[key]"),
+    (memo("if k not in X: X[k] = k and k + f(k - 1)", "return X[k]"), "f(n)"),
+    (memo("if k in X: return X[k]", "v = 2 * k", "X[k] = v", "return v"), "f(n)"),
+    (memo("try: return X[k]", "except KeyError:", "    X[k] = 2 * k", "    return X[k]"), "f(n)"),
+    (memo("v = X.get(k)", "if v is None: v = X[k] = 2 * k", "return v"), "f(n)"),
+    (memo("return X.setdefault((j, k), j + k)", parameters="j, k"), "f(1, n)"),
+]
+# None of these changes a result in so short a run, but each could in a longer one.
+NOT_MEMOS = [
+    (memo("if k not in X: X[k] = j > 99", "return X[k]", parameters="j, k"), "f(n, 1)"),
+    (memo("return X.setdefault(k, j > 99)", parameters="j, k"), "f(n, 1)"),
+    (memo("if k in X: return X[k]", "X[k] = k < 99", "return True"), "f(n)"),
+    (memo("new = False", "if k not in X:", "    new = True", "    X[k] = 1", "return new"), "f(n)"),
+    (memo("if k not in X: X[k] = [k]", "return X[k]"), "f(n)"),
+    (memo(*FILLED), "f(n)\nif len(X) > 99: return False"),
+    (memo(*FILLED) + "\nY = [X]", "f(n)\nif len(Y[0]) > 99: return False"),
+    ("X = {}", "if n not in X: X[n] = self.n > 99"),
+    ("X = {}", "if n not in X: X[n] = 1\nif n > 99: X[n] = 2"),
+]
+
+
+@pytest.mark.parametrize(("kind", "module", "body"), cases(MEMOS, PROPERTIES[:2]))
+def test_property_may_memoize_in_a_dict(run, kind, module, body):
+    result = run(kind, module, body)
+    assert (result.ok, result.warnings) == (True, ())
+
+
+@pytest.mark.parametrize(("kind", "module", "body"), cases(NOT_MEMOS, PROPERTIES[:1]))
+def test_dict_that_may_change_a_result_is_no_memo(run, kind, module, body):
+    assert {each.code for each in run(kind, module, body).doubts} == {"shared-state"}
+
+
+@pytest.mark.parametrize("kind", ["frozen", "class"])
+@pytest.mark.parametrize(("value", "is_memo"), [("n * n", True), ("self.n > 99", False)])
+def test_handler_may_memoize_in_the_result_of_a_cached_function(run, kind, value, is_memo):
+    module = "@functools.cache\ndef table(): return {}"
+    assert run(kind, module, f"table().setdefault(n, {value})").ok is is_memo
+
+
+LOG = "LOG = logging.getLogger('x')\n"
+# The module's text, and code that only logs a value that differs between runs or processes.
+LOGGED = [
+    (LOG, "pid = os.getpid()\nLOG.info('%s got %s', pid, n)"),
+    (LOG, "began = time.perf_counter()\nLOG.debug('took %f', time.perf_counter() - began)"),
+    (LOG, "t = time.monotonic()\nt = time.monotonic() - t\nif t > 1: LOG.warning('slow: %f', t)"),
+    ("", "stamp = datetime.datetime.now().isoformat()\nprint(stamp, n, file=sys.stderr)"),
+    ("", "logging.getLogger(f'node.{os.getpid()}').name"),
+    (LOG + "def tag(): return f'[{os.getpid()}]'", "LOG.info('%s %s', tag(), n)"),
+    (LOG + "def say(text): LOG.info(text.upper())", "say(f'{os.getpid()} {n}')"),
+    ("", "if os.environ.get('GUARD_TEST'): print(n)"),
+    (LOG, "LOG.info('%s on %s', id(self), os.getenv('HOSTNAME'))"),
+]
+# The same values, but a result may depend on them.
+NOT_ONLY_LOGGED = [
+    (LOG, "pid = os.getpid()\nLOG.info('%s', pid)\nif not pid: return False"),
+    (LOG, "t = time.monotonic()\nif t < 0:\n    LOG.warning('odd')\n    return False"),
+    (LOG + "def stop(): raise OSError", "t = time.monotonic()\nif t < 0: LOG.info(stop())"),
+    (LOG + "def tag(): return os.getpid()", "LOG.info(tag())\nif not tag(): return False"),
+    (
+        LOG + "def say(pid):\n    LOG.info(pid)\n    return pid",
+        "if not say(os.getpid()): return False",
+    ),
+    (
+        "",
+        "f = io.StringIO()\np = os.getpid()\nprint(p, file=f)\nif not f.tell(): return False",
+    ),
+    ("", "pid = os.getpid()\nprint(pid)\nif not (lambda: pid)(): return False"),
+    ("", "v = os.environ.get('GUARD_TEST')\nprint(v)\nif v: return False"),
+    ("", "print(os.environ.pop('GUARD_OTHER', None))"),
+]
+
+
+@pytest.mark.parametrize(("kind", "module", "body"), cases(LOGGED, [*STEPS, "property"]))
+def test_value_that_is_only_logged_leaves_no_doubt(run, kind, module, body):
+    result = run(kind, module, body)
+    assert (result.ok, result.warnings) == (True, ())
+
+
+@pytest.mark.parametrize(("kind", "module", "body"), cases(NOT_ONLY_LOGGED, ["frozen", "class"]))
+def test_value_that_is_logged_and_used_does_not_pass(run, kind, module, body):
+    assert not passes(run, kind, module, body)
 
 
 @pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
@@ -262,7 +354,7 @@ def test_clock_randomness_and_process_are_reported(run, kind, module, body, name
             run(kind, module, body)
     else:
         result = run(kind, module, body)
-        assert (result.ok, result.passes_strict) == (True, False)
+        assert result.is_refused
         assert f"{name}() is called at " in result.warnings[0]
 
 

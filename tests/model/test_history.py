@@ -238,7 +238,7 @@ def scripted(notes, history=None, **options):
     "history", [History(Register, 5), History(Register, value=5), History(lambda: Register(5))]
 )
 def test_the_specification_takes_arguments_or_comes_from_a_function(history):
-    assert check(scripted(operation("a", "get", result=5), history)).strict().ok
+    assert check(scripted(operation("a", "get", result=5), history)).ok
     assert not check(scripted(operation("a", "get", result=None), history)).ok
 
 
@@ -250,7 +250,7 @@ def test_a_sentinel_of_the_specification_keeps_its_identity():
         def is_empty(self):
             return self.value is MISSING
 
-    assert check(scripted(operation("a", "is_empty", result=True), History(Cell))).strict().ok
+    assert check(scripted(operation("a", "is_empty", result=True), History(Cell))).ok
 
 
 class Lottery:
@@ -278,7 +278,7 @@ def test_a_nondeterministic_specification_is_refused(specification, message):
 def test_a_history_without_a_result_is_vacuous(notes, missing):
     result = check(scripted(notes))
     assert any(f"holds vacuously: history saw no {missing}" in text for text in result.warnings)
-    assert not result.strict().ok
+    assert not result.ok
 
 
 def test_a_restart_of_the_monitor_forgets_nothing():
@@ -338,11 +338,11 @@ def service(caches=False, **options):
 @pytest.mark.parametrize(("caches", "status"), [(False, "holds"), (True, "violated")])
 class TestEnginesAndReductions:
     def test_each_engine_gives_the_verdict(self, caches, status, engine):
-        result = check(service(caches), engine=engine, reduce=False, strict=True)
+        result = check(service(caches), engine=engine, reduce=False)
         assert result["linearizable"].status == status
 
     def test_symmetry_reduction_renames_the_monitor(self, caches, status):
-        result = check(service(caches, symmetric=[["c1", "c2"]]), strict=True)
+        result = check(service(caches, symmetric=[["c1", "c2"]]))
         assert (result["linearizable"].status, result.warnings) == (status, ())
         assert result.stats.states < check(service(caches)).stats.states
 
@@ -380,7 +380,7 @@ def test_finished_calls_add_no_states():
                 self.note("history", note)
 
     result = check(Network({"a": Poller(), "history": History(Register)}, always=[linearizable]))
-    assert result.strict().ok
+    assert result.ok
     assert result.stats.states == 1
 
 

@@ -1,4 +1,4 @@
-"""An `acyclic` property whose function never returns a hop passes no strict tool."""
+"""An `acyclic` property whose function never returns a hop leaves a doubt in every tool."""
 
 import asyncio
 
@@ -62,14 +62,14 @@ def labels(result):
     ids=str,
 )
 def test_check(options):
-    result = check(model, strict=True, **options)
+    result = check(model, **options)
     assert labels(result) == WARNED
     assert (result["by_name"].ok, result["by_address"].ok) == (False, True)
 
 
-def test_only_strict_mode_fails():
-    assert check(model).ok
-    assert check(model, strict=True, accept=WARNED).ok
+def test_the_doubt_can_be_accepted():
+    assert check(model).is_refused
+    assert check(model, accept=WARNED).ok
 
 
 @pytest.mark.parametrize("keyword", ["always", "when_quiescent", "eventually_always"])
@@ -85,7 +85,7 @@ def test_collections_without_a_name_are_no_hops(keyword):
 @pytest.mark.parametrize(("nodes", "share"), [(3, 0), (3, 1), (80, 0)])
 def test_hunt(nodes, share, monkeypatch):
     monkeypatch.setattr(graph_hunter, "SEARCHED_SHARE", share)
-    result = hunt(model, nodes=nodes, examples=1, workers=1, strict=True)
+    result = hunt(model, nodes=nodes, examples=1, workers=1)
     assert (labels(result), result.exit_code) == (WARNED, 3)
 
 

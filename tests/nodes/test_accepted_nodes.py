@@ -77,7 +77,7 @@ def test_link_handler_sends_in_every_order_of_a_set(kind, options):
         sometimes=[subscribed, *goals],
         **options,
     )
-    result = check(network, strict=True)
+    result = check(network)
     assert [each.status for each in result.properties.values()] == ["comes-about"] * 7
 
 
@@ -127,7 +127,7 @@ def test_frozen_node_lists_its_timers_by_name(collect):
     def rings(alarm):
         return not alarm.waiting
 
-    result = check(Network({"alarm": Alarm()}, eventually_always=[rings]), strict=True)
+    result = check(Network({"alarm": Alarm()}, eventually_always=[rings]))
     assert result["rings"].status == "holds"
     assert Harness(Alarm()).timers == {"leave": 1, "wake": 1}
 
@@ -213,7 +213,7 @@ def changes_view(voter):
 @pytest.mark.parametrize("kind", [ByDecorator, ByClassTable, ByName, ByMark])
 def test_registered_method_may_resemble_a_handler(kind):
     network = Network({"voter": kind()}, moves=[Inject("voter", "late")], at_last=[changes_view])
-    assert check(network, strict=True)["changes_view"].status == "holds"
+    assert check(network)["changes_view"].status == "holds"
 
 
 def test_method_that_is_only_wrapped_is_still_refused():

@@ -86,7 +86,7 @@ forgetful = pubsub.model(Forgetful, Reader, kinds="link-flap", **SMALL)
 
 @pytest.mark.parametrize("world", ["real", "ideal"])
 def test_only_bridges_that_store_survive_a_flap(world):
-    assert run("check", f"{__file__}:bridges", "--world", world, "--strict").returncode == 0
+    assert run("check", f"{__file__}:bridges", "--world", world).returncode == 0
     assert run("check", f"{__file__}:forgetful", "--world", world).returncode == 1
 
 
@@ -133,7 +133,7 @@ def test_a_summary_names_the_step_of_a_late_return(kinds, brokers, actions):
     ],
 )
 def test_bridges_survive_a_crash_if_everyone_stays(kinds, brokers, code):
-    options = "--set", f"kinds={kinds}", "--set", f"brokers={brokers}", "--strict", "--first"
+    options = "--set", f"kinds={kinds}", "--set", f"brokers={brokers}", "--first"
     assert run("check", f"{__file__}:resending", *options).returncode == code
 
 

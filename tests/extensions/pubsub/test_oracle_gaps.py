@@ -28,11 +28,10 @@ def test_service_resumes(name, kinds, fails):
 
 def test_an_unwanted_event_is_a_warning_unless_its_property_is_selected():
     result = check(f"{MODELS}:never_drops", params=SMALL)
-    assert result.ok
-    assert not result.strict().ok
+    assert result.is_refused
     result = check(f"{MODELS}:never_drops", params=SMALL, properties=["no_unwanted"])
     assert result["no_unwanted"].failed
 
 
-def test_a_model_without_moves_passes_strictly():
-    assert check(f"{MODELS}:correct", params=SMALL | {"moves": 0}).strict().ok
+def test_a_model_without_moves_passes():
+    assert check(f"{MODELS}:correct", params=SMALL | {"moves": 0}).ok

@@ -33,7 +33,7 @@ NO_SERVICE = {"no_loss", "service_resumes"}
 def test_a_check_finds_exactly_the_failures(name, params, failures):
     result = check(f"{MODELS}:{name}", params=SMALL | params)
     assert {name for name, each in result.properties.items() if not each.ok} == failures
-    assert failures or result.strict().ok
+    assert failures or result.ok
 
 
 def test_an_event_that_was_not_asked_for_is_a_phantom():
@@ -48,8 +48,8 @@ def hunted(name, folder, *options):
 
 
 @pytest.mark.parametrize("name", ["home_agent", "soft_state"])
-def test_a_correct_protocol_passes_a_strict_hunt(name, tmp_path):
-    done = hunted(name, tmp_path, "--strict")
+def test_a_correct_protocol_passes_a_hunt(name, tmp_path):
+    done = hunted(name, tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -61,7 +61,7 @@ def test_a_mute_or_restless_protocol_fails_a_plain_hunt(name, tmp_path):
 
 def test_every_tree_is_checked_within_the_models_own_limits():
     result = check(f"{MODELS}:proactive", nodes=2, params={"moves": 1, "events": 1})
-    assert result.strict().ok
+    assert result.ok
     assert "own limits on moves" in str(result)
     assert "from `may`" not in str(result)
     assert "judge.py" not in str(result)

@@ -135,13 +135,13 @@ def test_a_deferred_timer_hides_no_loss(run, latency):
 @entrances
 @clocks
 def test_a_correct_protocol_with_a_deferred_timer_is_judged(run, latency):
-    assert run(model(Broker, latency=latency)).strict().ok
+    assert run(model(Broker, latency=latency)).ok
 
 
 @entrances
 @clocks
 def test_a_rest_waits_for_the_other_timers_of_the_node(run, latency):
-    assert run(model(Logless, Slow, latency=latency)).strict().ok
+    assert run(model(Logless, Slow, latency=latency)).ok
 
 
 @clocks
@@ -173,9 +173,9 @@ def test_a_run_is_quiescent_once_every_timer_is_deferred(latency):
 
 @entrances
 @clocks
-def test_a_rest_that_needs_a_publication_fails_only_a_strict_gate(run, latency):
+def test_a_rest_that_needs_a_publication_is_a_doubt(run, latency):
     result = run(model(Spinning, periodic="beat", latency=latency))
-    assert (result.exit_code, result.strict().exit_code) == (0, 3)
+    assert result.is_refused
     assert any(w.code == "never-rests" and "`publish`" in w for w in result.warnings)
 
 

@@ -32,7 +32,7 @@ def is_idle(broker: Flooding):
     return not broker.count
 
 
-def test_a_dropped_link_fails_strict():
+def test_a_dropped_link_is_a_doubt():
     protocol = pubsub.model(Flooding, Plain, **SMALL)
     for result in check(protocol(TRIANGLE)), hunt(protocol, graph=TRIANGLE, examples=2):
         [warning] = result.warnings

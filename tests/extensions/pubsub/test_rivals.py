@@ -57,7 +57,7 @@ def test_a_rival_fails_as_documented(model, settings, violated, tmp_path):
     ],
 )
 def test_a_rival_passes_as_documented(model, settings, tmp_path):
-    assert check(model, settings, "--strict", cwd=tmp_path).returncode == 0
+    assert check(model, settings, cwd=tmp_path).returncode == 0
 
 
 def cells_of_the_papers_rows():

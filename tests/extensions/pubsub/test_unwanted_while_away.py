@@ -59,9 +59,9 @@ def test_a_hand_over_must_bring_no_event_for_a_dropped_filter(run):
     assert run(model(Stale), properties=["no_unwanted"]).exit_code == 1
 
 
-def test_by_default_it_is_a_warning():
+def test_by_default_it_is_a_doubt():
     result = check(model(Stale, promises=[]))
-    assert (result.exit_code, result.strict().exit_code) == (0, 3)
+    assert result.is_refused
 
 
 def test_a_filter_that_is_dropped_during_a_move_or_taken_again_does_not_count():

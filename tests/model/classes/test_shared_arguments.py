@@ -39,10 +39,8 @@ def servers(history, change, **keywords):
         ({"jobs": []}, lambda store, job: store.history["jobs"].append(job)),
     ],
 )
-def test_change_to_an_argument_that_a_property_reads_fails_strict_mode(history, change):
-    result = check(
-        servers(history, change, always=[lambda a: a.change and len(history) < 2]), strict=True
-    )
+def test_change_to_an_argument_that_a_property_reads_is_a_doubt(history, change):
+    result = check(servers(history, change, always=[lambda a: a.change and len(history) < 2]))
     assert not result.ok
     assert "reads the original" in result.warnings[0]
 

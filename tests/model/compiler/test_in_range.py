@@ -81,7 +81,7 @@ def agree(a, b):
     [Sender(), Broadcaster(), FrozenSender(((IN_RANGE, 1),)), FrozenSender((Send(IN_RANGE, 1),))],
 )
 def test_only_neighbours_hear(sender):
-    assert check(radios(sender, eventually_always=[neighbours_hear]), strict=True).ok
+    assert check(radios(sender, eventually_always=[neighbours_hear])).ok
 
 
 @pytest.mark.parametrize(
@@ -238,7 +238,7 @@ def test_naming_the_transport_accepts_that_reconnects_do_not_overlap():
     def checked(**options):
         moves = [[LinkDown("s", "a"), LinkUp("s", "a"), GO]]
         network = radios(Sender(), moves=moves, eventually_always=[neighbours_hear], **options)
-        return check(network, strict=True)
+        return check(network)
 
     assert any('an explicit transport="link"' in text for text in checked().warnings)
     assert checked(transport="link").ok

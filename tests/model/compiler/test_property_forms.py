@@ -129,10 +129,9 @@ MISTAKES = [uncalled, uncalled_by_class, generator, dropped, dropped_call]
 
 
 @pytest.mark.parametrize("prop", [*MISTAKES, text_in_and, text_in_all, text_in_assert])
-def test_a_condition_that_is_never_tested_fails_strict_mode(prop):
+def test_a_condition_that_is_never_tested_is_a_doubt(prop):
     result = checked(always=[prop])
-    assert result.ok
-    assert not result.passes_strict
+    assert result.is_refused
     assert any("may hold by mistake: at test_property_forms.py:" in w for w in result.warnings)
 
 

@@ -119,7 +119,7 @@ def assert_doubted(network, text):
 @pytest.mark.parametrize(
     "prop", [forgets_false, forgets_false_before_an_assert, searches_in_vain, computes_none]
 )
-def test_none_fails_strict_mode_if_it_may_mean_false(prop):
+def test_none_is_a_doubt_if_it_may_mean_false(prop):
     for version in (prop, as_written(prop)):
         assert_doubted(pair(Replica, always=[version]), f"{prop.__name__} returned None")
 
@@ -208,7 +208,7 @@ def test_a_new_class_may_add_handlers(engine):
     check(pair(Idle, always=[not_both]), engine=engine).assert_violated("not_both")
 
 
-def test_a_node_that_becomes_a_monitor_fails_strict_mode():
+def test_a_node_that_becomes_a_monitor_is_a_doubt():
     class Idle(Node):
         def receive(self, sender, message):
             self.__class__ = Monitor

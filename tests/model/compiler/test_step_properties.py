@@ -459,9 +459,9 @@ def test_step_property_under_another_keyword_is_refused(keyword, function):
         check(Network({"a": Server()}, **{keyword: [function]}))
 
 
-def test_step_property_that_needs_a_second_node_fails_strict_mode():
+def test_step_property_that_needs_a_second_node_is_a_doubt():
     result = check(Network({"a": Server()}, always=[server_term_grows]))
-    assert (result.ok, result.passes_strict) == (True, False)
+    assert result.is_refused
     assert "use every_step" in result.warnings[-1]
 
 

@@ -249,14 +249,13 @@ def test_another_module_is_read_but_not_imported_again(write, tmp_path, capsys, 
 @pytest.mark.parametrize(
     ("setup", "read", "name"), [(RING, "X[0]", "X"), (FACTORY, "S.ident", "S.ident")]
 )
-def test_only_strict_fails_and_the_advice_works(write, tmp_path, style, setup, read, name):
+def test_it_is_a_doubt_and_the_advice_works(write, tmp_path, style, setup, read, name):
     write(setup, read, style)
-    assert roamcheck("check", "shared_model.py", cwd=tmp_path).returncode == 0
-    strict = roamcheck("check", "shared_model.py", "--strict", cwd=tmp_path)
-    assert strict.returncode == 3
-    assert f"harmless=[{name!r}]" in strict.stdout + strict.stderr
+    doubted = roamcheck("check", "shared_model.py", cwd=tmp_path)
+    assert doubted.returncode == 3
+    assert f"harmless=[{name!r}]" in doubted.stdout + doubted.stderr
     write(setup, read, style, harmless=[name])
-    assert roamcheck("check", "shared_model.py", "--strict", cwd=tmp_path).returncode == 0
+    assert roamcheck("check", "shared_model.py", cwd=tmp_path).returncode == 0
 
 
 CATALOG = "class Catalog:\n    def info(self, x):\n        self.x = x\n"

@@ -105,7 +105,7 @@ def far_lines(result):
     ],
 )
 def test_a_pass_names_only_a_limit_that_was_far(step, is_far, load):
-    result = check(load("", step), strict=True)
+    result = check(load("", step))
     result.assert_holds()
     line = MODEL.splitlines().index("        {step}") + 1
     assert far_lines(result) == ([line] if is_far else [])

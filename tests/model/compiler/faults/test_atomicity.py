@@ -122,7 +122,7 @@ def test_best_effort_broadcast_lacks_agreement(sender, tmp_path):
 
 
 def test_reliable_broadcast_holds():
-    assert check(broadcast(relays=True), strict=True).ok
+    assert check(broadcast(relays=True)).ok
 
 
 def test_a_broadcast_to_a_set_is_cut_in_each_order():

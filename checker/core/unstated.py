@@ -29,7 +29,7 @@ class Assumption(NamedTuple):
     code: Code  # of the doubt
     keyword: str  # of `Network`, or one of the `PROGRAM_SETTINGS`
     dropping: Any  # the value that allows the fault
-    stating: Any  # the value with which the user rules the fault out; None if there is none
+    stating: Any  # the value with which the user rules the fault out
     fault: str  # completes "… is violated if"
 
     def is_open(self, network: Network) -> bool:
@@ -53,7 +53,11 @@ class Assumption(NamedTuple):
         if self in (ATOMIC_HANDLERS, LATE_ACCEPTS):
             return []
         found = [each for each in warnings if each.code is self.code]
-        return [each for each in found if each.subject] if self == EXITS_WITH_MAIN else found
+        # Two warnings share a code with signs: that of `loop.stop()`, which has no subject, and
+        # that of broadcasts over TCP, which has one.
+        if self in (EXITS_WITH_MAIN, TRANSPORT):
+            return [each for each in found if bool(each.subject) == (self == EXITS_WITH_MAIN)]
+        return found
 
     def changes(self, nodes: Collection[str] = ()) -> Mapping[str, Any]:
         """Return the argument of `NetworkSystem.trying`. A program's setting applies to `nodes`."""
@@ -76,11 +80,13 @@ class Assumption(NamedTuple):
 
     @property
     def advice(self) -> str:
+        if self == TICK:
+            return "in the program's class, set tick to the seconds that matter to it"
         place = "the program's class" if self.keyword in PROGRAM_SETTINGS else "the Network"
-        text = f"in {place}, write {self.written(self.dropping)} to check that"
-        if self.stating is None:
-            return text
-        return f"{text}, or {self.written(self.stating)} to assume that it never happens"
+        return (
+            f"in {place}, write {self.written(self.dropping)} to check that, or"
+            f" {self.written(self.stating)} to assume that it never happens"
+        )
 
     def written(self, value: object) -> str:
         text = f'"{value}"' if isinstance(value, str) else str(value)
@@ -105,8 +111,8 @@ LATE_ACCEPTS = Assumption(
 EXITS_WITH_MAIN = Assumption(
     Code.EARLY_EXIT, "exits_with_main", True, False, "a program ends when its main returns"
 )
-# A search replaces this second by a tick that suits the program's timers.
-TICK = Assumption(Code.COARSE_CLOCK, "tick", 1, None, "time passes between timers")
+# The right tick depends on the program's durations, so a search chooses one.
+TICK = Assumption(Code.COARSE_CLOCK, "tick", None, None, "time passes between timers")
 
 ASSUMPTIONS = (
     EARLY_TIMEOUTS,

@@ -206,8 +206,7 @@ def crash_watch(program: Any, effects: Effects) -> AbstractContextManager[None]:
     """
     if isinstance(cutter := WATCHER.value, Cutter):
         return cutter.watching()
-    # `missing_options` lists the nodes that may crash only between steps. Only they need the
-    # warning.
+    # `missing_options` lists the nodes that only a `Crash` move crashes. They need the warning.
     option = precision_of(effects).surroundings.missing_options.get(effects.name)
     return UNWATCHED if option is None else LateSaves(program, effects, option).watching()
 

@@ -9,12 +9,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from roamcheck.checker.core.unstated import TRANSPORT
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most, node_classes
 from roamcheck.model.compiler.faults.registry import assumed_faults, dropping_faults
 from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import Step
-from roamcheck.model.network import ALL, DefaultTransport, Move, Network, Walk
+from roamcheck.model.network import ALL, Move, Network, Walk
 from roamcheck.nodes.guards.lint import Mentions
 from roamcheck.nodes.handlers import LINK_EVENTS, has_method, has_user_method
 from roamcheck.nodes.learned import Learned
@@ -36,9 +37,9 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
         yield "both ends detect a disconnect at once (world ideal)"
     elif FaultBudget(net, "disconnects"):
         yield "each end detects a disconnect separately"
-    # State this only for an explicit `transport`. The default gets a warning instead.
-    is_explicit = net.transport == "link" and not isinstance(net.transport, DefaultTransport)
-    if is_explicit and net.world == "real" and may_reconnect(net, learned):
+    # If the transport is still open, a second search tries TCP, and so nothing is assumed.
+    is_link = net.transport == "link" and not TRANSPORT.is_open(net)
+    if is_link and net.world == "real" and may_reconnect(net, learned):
         yield "a link returns only after both ends have noticed its failure"
     # The assumptions on timers apply only without a latency. With one, durations decide.
     if net.latency is None:

@@ -8,10 +8,10 @@ properties that hold.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from itertools import islice
 from typing import TYPE_CHECKING
 
+from roamcheck.checker.core.unstated import TRANSPORT
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import (
     NOTED_RETURN,
@@ -27,9 +27,7 @@ from roamcheck.model.compiler.predicates.properties import (
     nodes_of_class,
     required_parameters,
 )
-from roamcheck.model.compiler.validation import combination_errors
 from roamcheck.model.interface import Model
-from roamcheck.model.network import DefaultTransport, Network
 from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.field_reads import node_reads
 from roamcheck.nodes.class_node import Node
@@ -64,6 +62,10 @@ def holding_warnings(
     yield from property_mistakes(compiler, holding)
     if model is not None:
         yield from idle_histories(model, compiler, holding)
+
+
+def untried_faults(compiler: NetworkCompiler) -> Iterator[CodedWarning]:
+    """Yield the signs that a search has relied on a keyword's default; see `unstated.py`."""
     yield from unexplored_reconnects(compiler)
     # One example is enough.
     for node, peer in islice(compiler.deferred_timers.items(), 1):
@@ -89,8 +91,12 @@ def property_mistakes(compiler: NetworkCompiler, holding: set[str]) -> Iterator[
 
 def unexplored_reconnects(compiler: NetworkCompiler) -> Iterator[CodedWarning]:
     has_waited = any(event == WAITING_RECONNECT for _, event in compiler.events_seen)
-    if has_waited and isinstance(compiler.net.transport, DefaultTransport):
-        yield reconnect_warning(compiler.net)
+    if has_waited and TRANSPORT.is_open(compiler.net):
+        yield CodedWarning(
+            Code.TRANSPORT,
+            'overlapping reconnects were not explored; use transport="tcp" to explore them; an'
+            ' explicit transport="link" accepts that there are none, as on a radio',
+        )
 
 
 def deferred_timer_warning(node: str, peer: str) -> CodedWarning:
@@ -100,24 +106,6 @@ def deferred_timer_warning(node: str, peer: str) -> CodedWarning:
         " between them; Network(early_timeouts=N) allows N premature timeouts, and an"
         " explicit Network(early_timeouts=0) silences this warning",
     )
-
-
-def reconnect_warning(net: Network) -> CodedWarning:
-    """Return the warning that links reconnected only after both ends had noticed the disconnect.
-
-    The warning suggests transport="tcp", which also explores earlier reconnects, unless the
-    network's other options rule tcp out.
-    """
-    gap = "overlapping reconnects were not explored"
-    acceptance = 'an explicit transport="link" accepts that there are none, as on a radio'
-    if any(combination_errors(replace(net, transport="tcp"))):
-        return CodedWarning(
-            Code.TRANSPORT,
-            f"{gap}: a link came up again only after both ends had detected that it was down;"
-            f" {acceptance}",
-        )
-    text = f'{gap}; use transport="tcp" to explore them; {acceptance}'
-    return CodedWarning(Code.TRANSPORT, text)
 
 
 def idle_histories(

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from roamcheck.checker.core.system import OtherMeaning, Review
 from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.verdicts.unreached import Unreached, far_limit
-from roamcheck.checker.verdicts.verdict import Exploration
+from roamcheck.checker.verdicts.verdict import Exploration, Holds, Violated
 from roamcheck.model.compiler.guards import NetworkGuards
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import NodeBinding
@@ -29,6 +29,7 @@ from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .buildable import BuildableNetwork
+from .holding_warnings import untried_faults
 from .unreached import SearchGaps, missed_lines
 from .warnings import network_warnings, unrequested_failures
 
@@ -37,6 +38,12 @@ if TYPE_CHECKING:
     from roamcheck.nodes.limits.gauge import Gauge
 
 SKIPPED_ORDERS = (Code.SET_ORDER, Code.LIBRARY_SET_ORDER, Code.START_ORDER)
+
+
+def may_pass(exploration: Exploration) -> bool:
+    """Return whether a property holds, or else the built-in one that no handler raises."""
+    kinds = {type(verdict) for verdict in exploration.verdicts.values()}
+    return Holds in kinds or (exploration.complete and Violated not in kinds)
 
 
 @record(frozen=True)
@@ -70,6 +77,8 @@ class NetworkReview(Review):
         if not self.system.selected or selected == set(default_properties(self.system.network)):
             yield from unrequested_failures(self.system.network, self.guards.texts)
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
+        if self.compiler is not None and exploration is not None and may_pass(exploration):
+            yield from untried_faults(self.compiler)
 
     def guard_bounds(self) -> list[str]:
         cuts = [] if self.lowering is None else sorted(self.lowering.nodes.precision.cuts)

@@ -6,14 +6,19 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from time import monotonic
+from typing import cast
 
 from roamcheck.checker.core.diagnosis.diagnostician import brief_diagnosis
 from roamcheck.checker.core.diagnosis.run import with_note
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.second_search import Trial, size_limit, with_assumptions_tried
+from roamcheck.checker.core.unstated import Assumption
+from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.search import GraphResult
+from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import (
     STORED_NAME,
     ListsScopes,
@@ -37,7 +42,7 @@ from .search import UNBOUNDED_TIMERS, GraphScopeResult, GraphScopeSearch
 from .system import GraphScope, GraphScopesSystem
 
 # Warnings that something never happened. It may still happen on another graph.
-UNEXERCISED = (Code.UNUSED_MOVE, Code.NEVER_RESTS, Code.VACUOUS, Code.NO_HOP)
+UNEXERCISED = (Code.UNUSED_MOVE, Code.UNREACHED_MOVE, Code.NEVER_RESTS, Code.VACUOUS, Code.NO_HOP)
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
@@ -57,6 +62,44 @@ def check_graph_scopes(
         unlimited = replace(options, seconds=None)
         check = partial(check_graph_scopes, system, unlimited, progress, on_finding)
         return in_time(limit or TimeLimit(options.seconds), check)
+    result, parts = search_scopes(system, options, progress, on_finding)
+    searched = [cast(NetworkSystem, each.system) for each in parts]
+
+    def second_search(trial: Trial) -> Result:
+        most = size_limit(max(each.stats.states for each in parts), system)
+        limits = replace(
+            options, first=True, audit=0, max_states=min(most, options.max_states or most)
+        )
+        settings = vars(replace(system.hunt, selected=tuple(trial.names)))
+        hunt = HuntWithout(**settings, assumption=trial.assumption)
+        return search_scopes(replace(system, hunt=hunt), limits, progress, lambda _: None)[0]
+
+    gate = Gate.of(options.strict, options.accept)
+    began = monotonic()
+    tried = with_assumptions_tried(result, searched, gate, second_search)
+    stats = replace(tried.stats, seconds=tried.stats.seconds + (monotonic() - began))
+    return replace(tried, stats=stats).gated(gate)
+
+
+@dataclass(frozen=True, kw_only=True)
+class HuntWithout(NetworkHunt):
+    """Builds the networks of a second search, which lack one unstated assumption."""
+
+    assumption: Assumption
+
+    def system(self, graph: Graph) -> NetworkSystem:
+        system = super().system(graph)
+        is_open = self.assumption.is_open(system.network)
+        return self.assumption.dropped_from(system) if is_open else system
+
+
+def search_scopes(
+    system: GraphScopesSystem,
+    options: EngineOptions,
+    progress: Callable[[GraphScope, Progress], None],
+    on_finding: Callable[[GraphFinding], None],
+) -> tuple[ResultOfGraphScopes, list[Result]]:
+    """Return the ungated result of all scopes, and the result of each group of graphs."""
     began = monotonic()
     findings: list[GraphFinding] = []
 
@@ -104,7 +147,7 @@ def check_graph_scopes(
         shrunk_runs=len(findings),
         scopes=tuple(search.scopes),
     )
-    return result.gated(Gate.of(options.strict, options.accept))
+    return result, results
 
 
 def diagnosis_of_largest(results: Sequence[Result]) -> Diagnosis | None:

@@ -156,6 +156,9 @@ class PropertyClocks:
         elif key not in precision.warnings:
             for clocks, longest in unexplored_waits(seen):
                 if wait := self.first_change(seen, evaluate, answer, clocks, longest):
+                    for clock in clocks:
+                        precision.coarse.add(clock.name)
+                        precision.note_span(clock.name, wait / SECOND)
                     precision.warnings[key] = CodedWarning(
                         Code.COARSE_CLOCK,
                         f"{start}, and would give another answer {round(wait / SECOND, 5):,.12g}"

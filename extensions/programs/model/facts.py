@@ -22,6 +22,7 @@ from roamcheck.checker.support.facts import Fact, labelled
 from roamcheck.checker.support.hash_seed import RANDOM, hash_seed
 from roamcheck.checker.support.text import ITEM
 from roamcheck.model.compiler.budget import FaultBudget
+from roamcheck.model.compiler.faults.registry import crashing
 from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network, sealed_packages
 from roamcheck.nodes.analysis.origins import Origin, module_origin
@@ -37,7 +38,7 @@ from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import REAL_SIZES, Sizes
 from roamcheck.programs.sealing import sealed_assumption
 
-from .nodes import BUILT_PROGRAMS, ProgramNodes, missing_options
+from .nodes import BUILT_PROGRAMS, ProgramNodes, fault_key
 
 Builds = list[tuple[str, list[Precision]]]  # each program, with what its builds have recorded
 UNSEEDED = "the order of sets varies between processes; start Python with PYTHONHASHSEED=0"
@@ -84,8 +85,8 @@ class ProgramFacts(RuntimeFacts):
         exposed = (name for name, each in built for names in each.exposed if name in names)
         self.exposed = [*dict.fromkeys(exposed)]
         # Several networks may declare the same node. Take only the builds that were made with this
-        # network's `crashes`.
-        builds = [(name, each.precisions.get(repr(network.crashes), [])) for name, each in built]
+        # network's faults.
+        builds = [(name, each.precisions.get(fault_key(network), [])) for name, each in built]
         assumed = [*self.clock_assumptions(builds), *observed_assumptions(builds)]
         may_crash = bool(network.crashes or network.moves or network.may)  # a move may crash
         # NEVER_LOST and WHOLE_INIT are assumptions about crashes. Omit them if nothing can crash.
@@ -190,16 +191,15 @@ class ProgramFacts(RuntimeFacts):
 def crash_moments(network: Network, programs: list[str]) -> Iterator[tuple[str, str]]:
     """Yield (assumption, program) to say at which moments each program may crash.
 
-    A crash within a step needs both a budget in `crashes` and `atomic_handlers=False`. `uncut` has
-    the programs that may crash, but lack one of these options.
+    A crash within a step needs both a budget in `crashes` and `atomic_handlers=False`.
     """
-    uncut = dict(missing_options(network, programs))
+    may_crash = crashing(network, {*programs})
     option = " (atomic_handlers=True)" if network.atomic_handlers else ""
     for name in programs:
-        if name in uncut:
-            yield "a crash of {} falls only between steps, not at every await" + option, name
-        elif FaultBudget(network, "crashes").limit(name):
+        if not network.atomic_handlers and FaultBudget(network, "crashes").limit(name):
             yield "a crash of {} may cut a step at any send, note or disk write", name
+        elif name in may_crash:
+            yield "a crash of {} falls only between steps, not at every await" + option, name
 
 
 def observed_assumptions(builds: Builds) -> list[tuple[str, str]]:

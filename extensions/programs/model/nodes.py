@@ -28,7 +28,7 @@ from roamcheck.model.classes.table import (
 )
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import node_classes
-from roamcheck.model.network import Crash, Move, Network, Walk
+from roamcheck.model.network import Crash, Move, Network, Walk, is_stated
 from roamcheck.nodes.class_node import Blueprint, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
@@ -71,7 +71,7 @@ class BuiltProgram(NamedTuple):
     by_history: ChainMap[str, str]
     # For each build, the programs whose code has got a clock reading that only imitates a float.
     exposed: list[set[str]]
-    # The record of each build, by the network's `crashes`. Networks that differ in their crashes
+    # The record of each build, by the network's `fault_key`. Networks that differ in their faults
     # may share a blueprint, but must not share these records.
     precisions: dict[str, list[Precision]]
 
@@ -189,6 +189,7 @@ class ProgramNodes(ClassNodes):
             self.precision = Precision(self.surroundings, learned.runtime_settings, earlier.reasons)
             # Keep the warnings about logged errors: `search` does not repeat the runs that logged.
             self.precision.logged = earlier.logged
+            self.precision.spans = earlier.spans
         # `is_outdated` says that an import has changed the globals from which programs start.
         if has_new_settings or self.guards.shared.is_outdated:
             self.guards.shared.is_outdated = False
@@ -266,7 +267,7 @@ class ProgramNodes(ClassNodes):
             ],
             precisions=earlier.precisions if earlier else {},
         )
-        known[name].precisions.setdefault(repr(self.network.crashes), []).append(self.precision)
+        known[name].precisions.setdefault(fault_key(self.network), []).append(self.precision)
         return state
 
     @override
@@ -291,6 +292,10 @@ class ProgramNodes(ClassNodes):
                 )
 
 
+def fault_key(net: Network) -> str:
+    return repr((net.crashes, net.atomic_handlers, net.transport))
+
+
 def precision_in(builder: NetworkBuilder) -> Precision:
     """Return the record of the latest build of a network with programs."""
     assert isinstance(builder.class_nodes, ProgramNodes)
@@ -298,17 +303,15 @@ def precision_in(builder: NetworkBuilder) -> Precision:
 
 
 def missing_options(network: Network, programs: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield each program that may crash, but not within a step, with the options that it lacks.
+    """Yield each program that only a `Crash` move crashes, with the options that would cut a step.
 
-    A crash comes from the budget `crashes=`, or from a `Crash` move that the user has listed. Only
-    the former can cut a step short, and only with `atomic_handlers=False`.
+    A move never cuts a step short, so no second search can try that.
     """
+    if network.atomic_handlers and is_stated(network, "atomic_handlers"):
+        return
     moved = {move.who for move in network.all_moves() if isinstance(move, Crash)}
     for name in programs:
-        has_budget = FaultBudget(network, "crashes").limit(name)
-        if has_budget and network.atomic_handlers:
-            yield name, "atomic_handlers=False"
-        elif not has_budget and name in moved:  # a move never cuts a step
+        if name in moved and not FaultBudget(network, "crashes").limit(name):
             yield name, f"crashes={{{name!r}: 1}} with atomic_handlers=False"
 
 

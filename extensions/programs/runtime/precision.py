@@ -30,13 +30,15 @@ if TYPE_CHECKING:
     from roamcheck.model.classes.calls import NodeDefinition
     from roamcheck.nodes.class_node import Effects
 
+LONGEST_SPAN = 1e8  # seconds; a greater number is a date, or infinite
+
 
 class Surroundings(NamedTuple):
     """The facts about the whole network that a program's simulated sockets need."""
 
     programs: tuple[str, ...]  # the names of the nodes that have sockets, sorted
     is_tcp: bool
-    # For each node that crashes only between steps, the options to add for crashes in mid-step.
+    # For each node that only a move crashes, the options to add for crashes in mid-step.
     missing_options: Mapping[str, str] = {}
     # For each program, the programs that it never has a link to, even after nodes move.
     out_of_range: Mapping[str, tuple[str, ...]] = {}
@@ -95,6 +97,10 @@ class Precision(Caveats):
         self.first_datagrams: set[tuple[str, str, tuple[str, int]]] = set()
         self.early_datagrams: set[tuple[str, str, tuple[str, int]]] = set()
         self.timer_functions: dict[str, set[str]] = {}  # by node, the functions that set timers
+        # By node, the durations that matter to it, in milliseconds. A second search derives a
+        # `tick` from them, for the clock readers and the nodes in `coarse`.
+        self.spans: dict[str, set[int]] = {}
+        self.coarse: set[str] = set()
 
     @property
     def moves_clocks(self) -> bool:
@@ -109,6 +115,10 @@ class Precision(Caveats):
     def assume(self, node: str, assumption: str) -> None:
         """Have the verdict state an assumption. "{}" in it stands for the nodes that rely on it."""
         self.assumed.setdefault(assumption, set()).add(node)
+
+    def note_span(self, node: str, seconds: float) -> None:
+        if abs(seconds) < LONGEST_SPAN:
+            self.spans.setdefault(node, set()).add(round(abs(seconds) * 1000))
 
     def limit(self, key: SettingKey) -> int:
         return (self.limits or {}).get(key, 0)

@@ -315,6 +315,7 @@ class Kernel(selectors._BaseSelectorImpl):
                         Code.TRANSPORT,
                         'with transport="tcp", a broadcast or multicast also reaches programs that'
                         ' are not linked; use transport="link", or list no links between programs',
+                        subject="broadcast",
                     )
             with lasting("send"):  # the copies are one packet, which no crash can divide
                 for node in others:

@@ -424,7 +424,7 @@ class Clock:
         self.readings.finish_step(node, effects)
         # If no time passes between timers, warn once if the order of two timers depends on that.
         is_jumping = self.tick is None and not self.precision.moves_clocks
-        if is_jumping and "order" not in self.precision.warnings:
+        if is_jumping and self.name not in self.precision.coarse:
             self.timers.warn_of_order()
 
     def set_clock_timer(self, node: Node, effects: Effects) -> None:

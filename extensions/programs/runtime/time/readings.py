@@ -354,8 +354,8 @@ class Readings:
         """
         # Ignore durations that asyncio itself adds. They become timers, which are handled
         # separately.
-        may_matter = self.precision.tick is not None and abs(duration) <= self.time.horizon
-        if may_matter and not module_of(caller()).startswith(LIBRARY):
+        if abs(duration) <= self.time.horizon and not module_of(caller()).startswith(LIBRARY):
+            self.precision.note_span(self.name, duration / SECOND)
             self.need_tick(abs(duration))
 
     def need_tick(self, duration: float) -> None:

@@ -19,7 +19,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.frames import running_functions
 from roamcheck.programs.runtime.precision import Precision
 
-from .timeline import YEAR, Timeline
+from .timeline import SECOND, YEAR, Timeline
 from .uses import place_of
 
 
@@ -55,6 +55,7 @@ class Timers:
         if deadline - self.time.now > min(self.time.horizon, YEAR):
             self.distant.append(handle)
         else:
+            self.precision.note_span(self.name, (deadline - self.time.now) / SECOND)
             self.pending.append(
                 Timer(
                     deadline=int(deadline),
@@ -105,10 +106,12 @@ class Timers:
             for late in self.pending:
                 # `early` stems from a later input, and yet fires first.
                 if early.era > late.era and early.deadline < late.deadline:
-                    self.precision.warnings["order"] = CodedWarning(
+                    self.precision.coarse.add(self.name)
+                    warning = CodedWarning(
                         Code.COARSE_CLOCK,
                         f"{self.name}'s timer at {early.place} fires before the one at"
                         f" {late.place} only because no time passes between timers; set tick to"
                         " explore both orders",
                     )
+                    self.precision.warnings.setdefault("order", warning)
                     return

@@ -157,14 +157,14 @@ class Uses:
         """Record the outcome of a comparison of readings, for the instruction that made it.
 
         Warn if more time could change the outcome (`may_change`). Withdraw the warning once both
-        outcomes have been seen. `margin`, which only a subclass uses, is how far the number must
-        move to change the outcome.
+        outcomes have been seen. `margin` is how far the number must move to change the outcome.
         """
         if self.has_tick or is_harmless(frame := caller()):
             return
         key = self.name, frame.f_code.co_filename, frame.f_code.co_firstlineno, frame.f_lasti
         outcomes = self.precision.comparisons.setdefault(key, set())
         outcomes.add(outcome)
+        self.precision.note_span(self.name, margin)
         if len(outcomes) == 2:  # the search takes both branches without a tick
             if self.precision.readings.pop(key, None):
                 update_warning(self.precision)

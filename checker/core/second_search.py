@@ -1,0 +1,152 @@
+"""Search again without each unstated assumption on which a pass has relied; see `unstated.py`.
+
+If the verdicts stay, nothing is said. Otherwise the result gets a doubt, with the counterexample.
+A second search that cannot finish leaves a doubt too, since the pass may still be wrong.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import NamedTuple, TypeVar
+
+from roamcheck.checker.counterexamples.wording.display import display_name
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.verdict import Holds
+from roamcheck.model.compiler.faults.registry import opens_connections
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.warning_codes import Code, CodedWarning
+
+from .networks.buildable import BuildableNetwork
+from .results.assembly import has_claim
+from .results.result import Result
+from .unstated import ASSUMPTIONS, ATOMIC_HANDLERS, LATE_ACCEPTS, TICK, Assumption
+
+GROWTH = 20  # a second search stops at this many times the size of the first
+# But it may always take this many states, which cost a few seconds.
+LEAST_STATES = 100_000
+LEAST_PROGRAM_STATES = 1_000
+
+R = TypeVar("R", bound=Result)
+
+
+class Trial(NamedTuple):
+    """What one second search is asked."""
+
+    assumption: Assumption
+    signs: Sequence[CodedWarning]  # see `Assumption.signs`
+    names: Sequence[str]  # the properties that have held, and `no_exception`
+
+
+def size_limit(first_size: int, system: BuildableNetwork) -> int:
+    """Return how many states or steps a second search may take, given those of the first."""
+    least = LEAST_STATES if system.runtime.has_cheap_states else LEAST_PROGRAM_STATES
+    return max(least, GROWTH * first_size)
+
+
+def with_assumptions_tried(
+    result: R,
+    searched: Sequence[BuildableNetwork],
+    gate: Gate,
+    search: Callable[[Trial], Result],
+) -> R:
+    """Return an ungated `result` with a doubt for each unstated assumption that a pass needs.
+
+    `searched` are the systems that gave the result.
+    """
+    if not has_claim(result):
+        return result
+    names = [name for name, verdict in result.verdicts.items() if isinstance(verdict, Holds)]
+    names = [*dict.fromkeys([*names, NO_EXCEPTION])]
+    # Find all signs first, since one assumption's doubt may have the code of another's signs.
+    trials = [Trial(each, each.signs(result.warnings), names) for each in ASSUMPTIONS]
+    for trial in trials:
+        if not any(relies_on(system, trial) for system in searched):
+            result = replacing(result, trial, [])
+        elif is_accepted(trial, gate):
+            # The verdict lists what it has accepted, so there must be a warning.
+            if not trial.signs:
+                result = replacing(result, trial, [trial.assumption.untried("it is accepted")])
+        elif not result.stats.interrupted:
+            result = tried(result, trial, search, gate)
+    return result
+
+
+def relies_on(system: BuildableNetwork, trial: Trial) -> bool:
+    """Return whether the fault of a trial could add executions to the search of `system`."""
+    assumption = trial.assumption
+    if assumption == LATE_ACCEPTS:
+        may_matter = opens_connections(system.network, system.learned)
+    else:
+        may_matter = assumption == ATOMIC_HANDLERS or bool(trial.signs)
+    return may_matter and assumption.is_open(system.network)
+
+
+def is_accepted(trial: Trial, gate: Gate) -> bool:
+    """Return whether `accept` names the trial's doubt. `--no-strict` lists only real doubts."""
+    if trial.signs:
+        return all(map(Gate(gate.accept).accepts, trial.signs))
+    return trial.assumption.code in gate.accept
+
+
+def tried(result: R, trial: Trial, search: Callable[[Trial], Result], gate: Gate) -> R:
+    """Run one second search, and return `result` with what follows from it."""
+    assumption = trial.assumption
+    try:
+        second = search(trial)
+        if second.stats.interrupted:
+            raise KeyboardInterrupt
+    except KeyboardInterrupt:
+        stopped = replace(result, stats=replace(result.stats, interrupted=True))
+        return unsettled(stopped, trial, "the search for that was stopped")
+    except (MemoryError, RoamcheckError) as error:
+        why = str(error).partition("\n")[0] or "out of memory"
+        return unsettled(result, trial, f"the search for that failed ({why})")
+    # If the first search has found an exception, the second finds it too.
+    names = [name for name in trial.names if name != NO_EXCEPTION or result.failure is None]
+    failed = {name: trace for name in names if (trace := second[name].trace) is not None}
+    doubts = [
+        assumption.doubt(
+            f"{display_name(name, trace.system)} is violated", None if trace.error else name
+        )
+        for name, trace in failed.items()
+    ]
+    traces = {f"{name}.{assumption.keyword}": trace for name, trace in failed.items()}
+    for logged in second.warnings:
+        if logged.code is Code.LOGGED_EXCEPTION and logged not in result.warnings:
+            doubts.append(assumption.doubt(f"a program logs the exception {logged.subject}"))
+            traces |= {f"{k}.{assumption.keyword}": v for k, v in second.warning_traces.items()}
+    result = replace(result, warning_traces={**result.warning_traces, **traces})
+    if any(doubt.subject is None for doubt in doubts):  # it concerns every property
+        return replacing(result, trial, doubts)
+    if left := [name for name in names if name not in failed and not second[name].ok]:
+        if not failed:
+            return unsettled(result, trial, why_undecided(second, left[0]))
+        # The search has stopped at its first violation, before it could decide the rest.
+        rest = trial._replace(names=[name for name in trial.names if name not in failed])
+        # An exception matters only if these doubts would let the result pass.
+        if left != [NO_EXCEPTION] or not gate.objections(doubts):
+            return tried(replacing(result, trial, doubts), rest, search, gate)
+    if assumption == TICK and not failed:  # the tick may still be too coarse
+        doubts = TICK.signs(second.warnings)
+    return replacing(result, trial, doubts)
+
+
+def why_undecided(second: Result, name: str) -> str:
+    if second.stats.complete:
+        return f"{name} is then undecided ({second[name].reason})"
+    return "the search for that grew too large, and was stopped"
+
+
+def unsettled(result: R, trial: Trial, why: str) -> R:
+    """Return `result` with the doubt that stays if a second search has decided nothing."""
+    # A sign says where the search relied on the assumption, and what to write.
+    doubts = [sign.reworded(f"{sign} ({why})") for sign in trial.signs]
+    return replacing(result, trial, doubts or [trial.assumption.untried(why)])
+
+
+def replacing(result: R, trial: Trial, doubts: Sequence[CodedWarning]) -> R:
+    """Return `result` with `doubts` in place of the trial's signs."""
+    kept = (each for each in result.warnings if each not in trial.signs)
+    return replace(result, warnings=(*kept, *doubts))

@@ -33,6 +33,8 @@ from roamcheck.nodes.analysis.syntax_trees import (
 from roamcheck.nodes.support.inspection import is_a, stored_attribute
 from roamcheck.nodes.support.overriding import override
 
+from .printed import OutputFlow
+
 
 def node_code(
     scanned: list[Compiled], kinds: Sequence[type], executed: Container[int]
@@ -79,6 +81,7 @@ class Reader(ImportFlow):
         self.named: set[Value] = set()
         self.own_class: Any = None  # the class whose method is being analyzed, if known
         self.self_value: Value | None = None
+        self.function: Function | None = None  # the one that is being analyzed
         for module in flow.modules.values():
             assert module.scope is not None
             self.name_parts(module, str(module.scope.namespace.get("__name__")), "")
@@ -156,6 +159,7 @@ class Reader(ImportFlow):
 
     def read_functions(self, functions: Iterable[Function]) -> None:
         for function in functions:
+            self.function = function
             scope = self.module(function.namespace).scope
             assert scope is not None
             value = self.flow.functions.get(function_key(function.tree, function.namespace))
@@ -213,6 +217,16 @@ class Reader(ImportFlow):
         elif owner.name:
             holders = []
         return either(super().attribute(owner, name), *(each.parts[name] for each in holders))
+
+    @override
+    def evaluate(self, node: ast.expr, scope: Scope) -> Value:
+        """Evaluate `node`. A variable counts as constant where it is only printed."""
+        value = super().evaluate(node, scope)
+        if value.content and self.function and isinstance(node, ast.Name | ast.Attribute):
+            flow = OutputFlow(self.function, self.function.scope())
+            if node in flow.parents and flow.is_printed(node):
+                return Value()
+        return value
 
     @override
     def evaluate_call(self, node: ast.Call, scope: Scope) -> Value:

@@ -191,7 +191,9 @@ class OutputFlow:
         self.followed.add(name)
         uses = [node for node in self.parents if isinstance(node, ast.Name) and node.id == name]
         reads = [node for node in uses if isinstance(node.ctx, ast.Load)]
-        return bool(reads) and all(map(self.is_printed, reads))
+        is_printed = bool(reads) and all(map(self.is_printed, reads))
+        self.followed.remove(name)
+        return is_printed
 
     def is_in_own_body(self, node: ast.AST) -> bool:
         while not isinstance(node, Def):

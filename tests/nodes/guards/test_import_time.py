@@ -155,6 +155,7 @@ STABLE = [
     ("A, X = os.getpid(), 1", "X"),
     ("X = 1\nif __name__ == '__main__':\n    X = os.getpid()", "X"),
     ("X = os.getpid()\nlog = logging.getLogger(f'n{X}')", "log.debug('%s', X)"),
+    ("X = os.getpid()\ndef say(text): print(text)", "say(f'{X} is up')"),
     ("X = os.getpid()\ndef shadow(X):\n    return X", "shadow(1)"),
     ("class E(enum.IntEnum):\n    A = 1\n    B = 2\nX = list({E.A, E.B}), list(set(E))", "X"),
     ("S = set(NAMES)\nX = {}\nfor n in S:\n    X[n] = len(S)", "X['a']"),

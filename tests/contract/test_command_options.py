@@ -98,7 +98,7 @@ FORMS = [
     ),
     *forms_for_both_inputs(
         "probability MODEL",
-        refused="periods",
+        refused="periods strict accept",  # the last two need --at-most; see test_evidence.py
         values="--max-memory 1K --radio detected",
         needs={"--loss 0.1,0.2": "plot"},
         scenario={"needs": REPEATS},
@@ -125,7 +125,7 @@ FORMS = [
         # This sweep has a violation, beside which an accepted warning changes no output.
         reaches={
             SESSION: "master conf",
-            "roamcheck.app.cli.commands.sweeps.report.run_queries": "accept",
+            "roamcheck.app.cli.commands.sweeps.report.run_queries": "accept strict",
         },
         # With local[N], the folder is read without Spark. The session is intercepted, not started.
         needs={"--master local-cluster[1,1,1024]": "master conf"},
@@ -188,7 +188,7 @@ FORMS = [
     Form(
         "prove simple-routing --property well-formed",
         values="--property one-next-hop --filters MODEL --mutant rp16-1-l2-not-stored --peers 2",
-        refused="set peers graph strict accept traces all-scenarios",
+        refused="set peers graph strict accept traces all-scenarios filters",
         reaches={
             f"{CHECKER}.papers.proofs.prover.Prover.prove": "reading readings property mutant"
         },
@@ -266,6 +266,11 @@ def baseline(stored, kind, line, until):
     return first
 
 
+def with_last_values(line):
+    """Drop all but the last use of each option that has a value, except the repeatable ones."""
+    return re.sub(r" (--(?!set |reading |property )[\w-]+) [^-]\S*(?=.* \1 )", "", line)
+
+
 def keys_with(name, table):
     return [key for key, names in table.items() if name in names.split()]
 
@@ -287,21 +292,24 @@ def test_cli_option_test_cases_cover_every_command():
 def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     assert name in VALUES, f"add an example of --{name} to VALUES"
     option = f" --{name} {(VALUES | examples(form.values))[name]}".rstrip()
+    option = option.replace("--strict", "--no-strict")  # the other is the default
     call, line = partial(run, stored, form.kind), form.line.replace(option, "")
     line = " ".join([line, *keys_with(name, form.needs)])
+    line = with_last_values(line)
+    extended = with_last_values(line + option)
     if name in form.required.split():
         assert call(line).returncode == 2
         assert call(form.line).returncode in (0, 1)
     elif name in form.refused.split():
-        assert_refused(call(line + option), f"--{name}")
+        assert_refused(call(extended), f"--{name}")
     elif name == "debug" and not param.expose_value:
         with patch.object(command_of(form), "callback", side_effect=KeyError):
-            assert "Traceback" in call(line + option).stderr
+            assert "Traceback" in call(extended).stderr
             assert "Traceback" not in call(line).stderr
     else:
         [until] = keys_with(name, form.reaches) or [None]
         before = baseline(stored, form.kind, line, until)
-        after = observe(partial(output, stored, form.kind, line + option), until)
+        after = observe(partial(output, stored, form.kind, extended), until)
         assert after != before
         assert f"--{name} has no effect" not in after
 

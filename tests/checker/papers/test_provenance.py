@@ -58,7 +58,7 @@ def advice(done):
 @pytest.mark.parametrize("options", [VARIANT, ("--mutant", MUTANT), (*VARIANT, "--mutant", MUTANT)])
 def test_the_advice_shows_the_failure_from_any_folder(options):
     path = saved(*options)
-    done = command("check", path, "--strict")
+    done = command("check", path)
     assert done.returncode == 3
     assert advice(done) == ["check", str(path), *options]
     again = command(*advice(command("check", path.name, cwd=path.parent)), cwd=path.parent)
@@ -73,9 +73,9 @@ def test_every_command_warns_without_importing_the_variant():
         (("search", path, "--examples", 1, "--strategy", "swarm"), 3),
         (("simulate", path, "--runs", 1), 0),
         (("probability", path, "--loss", 0.1), 1),
-        (("sweep", path, "--master", "none", "--out", "out"), 0),
-        (("report", "out"), 0),
-        (("report", "out", "--strict"), 3),
+        (("sweep", path, "--master", "none", "--out", "out"), 3),
+        (("report", "out"), 3),
+        (("report", "out", "--no-strict"), 0),
     ]:
         done = command(*words)
         assert (advice(done), done.returncode) == (["check", str(path), *VARIANT], code), words
@@ -103,7 +103,7 @@ def test_drawn_scenario_warns_unless_its_protocol_is_checked(protocol, warns):
         result = check(scenario)
         assert [each.code for each in result.warnings] == ["other-protocol"] * warns
         assert all(shlex.quote(protocol) in each for each in result.warnings)
-        assert (result.ok, result.passes_strict) == (True, not warns)
+        assert (result.ok, result.passes_strict) == (not warns, not warns)
         for named in (protocol, "mft-pubsub"):
             assert not check(scenario, protocol=named).warnings
 

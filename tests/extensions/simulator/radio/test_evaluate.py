@@ -15,11 +15,12 @@ from roamcheck.checker.support.storage import sources
 from support.commands import roamcheck
 from support.stored import SAMPLES
 
-SMALL = ("--set", "publishes=20", "--set", "lasts=30", "--speeds", "2", "--seeds", "2")
+SMALL = ("--set", "publishes=20", "--set", "lasts=30", "--speeds", "2")
 
 
 def evaluate(*args: str, cwd: Path) -> subprocess.CompletedProcess[str]:
-    return roamcheck("evaluate", *args, "--out", "kept", cwd=cwd)
+    seeds = () if any(each.startswith("--seeds") for each in args) else ("--seeds", "2")
+    return roamcheck("evaluate", *args, *seeds, "--out", "kept", cwd=cwd)
 
 
 @pytest.mark.parametrize(
@@ -87,7 +88,7 @@ def test_resume_does_not_reuse_the_runs_of_another_simulator(tmp_path, monkeypat
 @pytest.mark.parametrize(
     "command", ["simulate C2", "evaluate C2 --master=none --speeds=2 --protocols=mft-pubsub"]
 )
-@pytest.mark.parametrize("setting", ["spreads=0.05", "joins=-80", "skew=9"])
+@pytest.mark.parametrize("setting", ["spreads=0.05", "joins=-80"])
 def test_ignored_parameter_is_accepted_with_a_warning(command, setting, tmp_path) -> None:
     def run(name, *extra):
         out = [f"--out={name}"] if command.startswith("evaluate") else []
@@ -132,6 +133,11 @@ def test_evaluate_command_rejects_bad_input_before_simulating(tmp_path: Path) ->
         assert result.returncode == 2
         assert message in result.stderr
     assert not (tmp_path / "kept").exists()
+
+
+def test_skew_is_refused_without_shadow() -> None:
+    result = roamcheck("simulate", "C2", "--set=skew=9")
+    assert (result.returncode, "--set shadow" in result.stderr) == (2, True)
 
 
 @pytest.mark.parametrize("protocol", ["aodv", "mft-pubsub"])

@@ -47,8 +47,8 @@ def searches(monkeypatch):
 
 @pytest.mark.parametrize(("name", "code", "keyword"), ROWS)
 def test_a_hidden_bug_is_a_doubt_whose_trace_replays(tmp_path, name, code, keyword):
-    done = roamcheck("check", f"{FILE}:{name}", "--json", "-", cwd=tmp_path)
-    report = json.loads(done.stdout)
+    done = roamcheck("check", f"{FILE}:{name}", "--json", "report.json", cwd=tmp_path)
+    report = json.loads((tmp_path / "report.json").read_text())
     assert (done.returncode, report["warning_codes"]) == (3, [code])
     assert keyword in report["warnings"][0]
     (path,) = report["warning_traces"].values()
@@ -213,8 +213,8 @@ def test_deviations_try_the_faults_too(name, code):
 )
 def test_scopes_try_the_faults_too(tmp_path, name, code):
     command = "check", f"{FILE}:{name}", "--nodes", "2"
-    done = roamcheck(*command, "--json", "-", cwd=tmp_path)
-    report = json.loads(done.stdout)
+    done = roamcheck(*command, "--json", "report.json", cwd=tmp_path)
+    report = json.loads((tmp_path / "report.json").read_text())
     assert (done.returncode, report["warning_codes"]) == (3, [code])
     (path,) = report["warning_traces"].values()
     assert roamcheck("replay", path, "--model", f"{FILE}:{name}", cwd=tmp_path).returncode == 1

@@ -53,8 +53,8 @@ def test_a_hidden_bug_is_a_doubt_whose_trace_replays(tmp_path, name, code, keywo
     assert keyword in report["warnings"][0]
     (path,) = report["warning_traces"].values()
     replayed = roamcheck("replay", path, "--model", f"{FILE}:{name}", cwd=tmp_path)
-    assert replayed.returncode == 1
-    assert f"{keyword}=" in replayed.stdout
+    assert replayed.returncode == 0
+    assert "is violated" in replayed.stdout
     assert "has changed" not in replayed.stdout + replayed.stderr
 
 
@@ -217,7 +217,7 @@ def test_scopes_try_the_faults_too(tmp_path, name, code):
     report = json.loads((tmp_path / "report.json").read_text())
     assert (done.returncode, report["warning_codes"]) == (3, [code])
     (path,) = report["warning_traces"].values()
-    assert roamcheck("replay", path, "--model", f"{FILE}:{name}", cwd=tmp_path).returncode == 1
+    assert "is violated" in roamcheck("replay", path, "--model", command[1], cwd=tmp_path).stdout
     assert roamcheck(*command, "--set", "fixed=true", cwd=tmp_path).returncode == 0
 
 

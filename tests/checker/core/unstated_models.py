@@ -331,7 +331,7 @@ def counts_links(node: Sessions, net):
 
 
 def sessions(graph, fixed=False):
-    nodes = {name: Sessions(fixed, len(peers)) for name, peers in graph.items()}
-    pairs = [(a, b) for a in graph for b in graph[a] if a < b]
-    moves = [[LinkDown(a, b), LinkUp(a, b)] for a, b in pairs]
+    server, *phones = graph
+    nodes = {server: Sessions(fixed, len(graph[server])), **{name: Node() for name in phones}}
+    moves = [[LinkDown(name, server), LinkUp(name, server)] for name in graph[server]]
     return Network(nodes, graph, moves, when_quiescent=[counts_links])

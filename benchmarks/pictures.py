@@ -51,7 +51,7 @@ def draw_sweep_report(scratch: Path) -> None:
     shutil.copy(ROOT / "examples" / "variants" / "announce.py", scratch / "mine.py")
     sweep, report = re.findall(r"^\$ roamcheck (.* hunt\.d .*)", guide, re.MULTILINE)
     roamcheck(*sweep.split(), cwd=scratch, expected=1)
-    roamcheck(*report.split(), "--master=none", cwd=scratch)
+    roamcheck(*report.split(), "--master=none", cwd=scratch, expected=1)
     photograph(scratch / "report.html", "sweep-report.png", width=1100, height=1500)
 
 

@@ -67,5 +67,7 @@ def report_json(location, *options, master="none"):
     result = roamcheck(
         "report", location, *([f"--master={master}"] if master else []), "--json=-", *options
     )
-    assert result.returncode == 0, result.stderr
-    return json.loads(result.stdout)
+    assert result.stdout, result.stderr
+    record = json.loads(result.stdout)
+    assert result.returncode == record["exit_code"], result.stderr
+    return record

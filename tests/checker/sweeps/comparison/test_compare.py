@@ -135,15 +135,16 @@ def test_the_suggested_check_decides_a_scenario_with_too_many_states(monkeypatch
     assert roamcheck(*words).returncode == 1
 
 
-def test_unused_code_is_the_same_but_fails_strict_mode():
-    assert compare("unsent.py").returncode == 0
+def test_unused_code_is_the_same_but_leaves_a_doubt():
+    assert compare("unsent.py").returncode == 3
     assert (record()["verdict"], record()["failures"]["first"]) == ("same", [0, 0])
     assert record()["format"] == "roamcheck-comparison/1"
     assert record()["unreached"]
     failing, *_ = record()["measures"]
     assert failing["difference"] == 0 < failing["margin"]  # equal pairs are no certainty
-    done = compare("unsent.py", "--resume", "--strict", "--json=-")
-    assert (done.returncode, json.loads(done.stdout)) == (3, record())
+    done = compare("unsent.py", "--resume", "--no-strict", "--json=-")
+    assert (done.returncode, json.loads(done.stdout)) == (0, record())
+    assert record()["accepted"][0].startswith("unused-function")
 
 
 def test_a_variant_that_only_reorders_is_different(monkeypatch):

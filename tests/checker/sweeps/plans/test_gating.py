@@ -65,10 +65,11 @@ def blinded():
     return Network({"client": Client(), "bank": Bank(True)}, always=[blind], early_timeouts=0)
 
 class Idle(Node):
-    pass
+    def __init__(self):
+        self.total = 0
 
 def third(net):
-    return len(net.nodes) > 2
+    return sum(node.total == 0 for node in net.nodes.values()) > 2
 
 def scoped(graph):
     return Network({name: Idle() for name in graph}, links=graph, leads_to=[(third, third)])

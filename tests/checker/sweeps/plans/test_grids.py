@@ -128,7 +128,7 @@ def test_a_model_is_loaded_for_the_sizes_of_each_cell():
 def test_the_cells_of_a_hunt_equal_their_own_sweeps_and_count_their_moves():
     assert sweep(f"{HUNT} --kinds=link-down --kinds=client-move").returncode == 1
     assert sweep(f"{HUNT} --kinds=link-down", "cut").returncode == 1
-    assert sweep(f"{HUNT} --kinds=client-move", "roam").returncode == 3
+    assert sweep(f"{HUNT} --kinds=client-move", "roam").returncode == 0
     grid = rows_of("d")
     own = rows_of("cut") | rows_of("roam")
     # A worker notes in `gate_facts` which of a variant's functions its earlier seeds have run.

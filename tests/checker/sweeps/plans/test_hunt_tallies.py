@@ -16,7 +16,7 @@ from roamcheck.checker.sweeps.plans.hunts.results import (
     tally,
     tally_tables,
 )
-from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict, judge_hunts
+from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.parquet import to_table
 from roamcheck.checker.verdicts.exit_code import ExitCode
@@ -98,10 +98,10 @@ RESUME = "so continue with --resume"
         ),
     ],
 )
-def test_a_strict_hunt_passes_only_with_all_its_seeds(last, options, reasons, unfinished):
+def test_a_hunt_passes_only_with_all_its_seeds(last, options, reasons, unfinished):
     counts = tally_of([*(seed_row(seed) | PASSED for seed in range(3)), *last])
     asked = {"configurations": [{"label": name, "properties": ["p"]} for name in ("even", "odd")]}
-    verdict = HuntsVerdict(counts, asked, 2, Gate(is_strict=True, is_hunt=True), **options)
+    verdict = HuntsVerdict(counts, asked, 2, Gate(), **options)
     assert (verdict.reasons, verdict.unfinished) == (reasons, unfinished)
     assert verdict.passes_strict is (not reasons)
     assert verdict.exit_code is (counts.exit_code if reasons else ExitCode.HOLDS)
@@ -138,14 +138,8 @@ def test_a_suspicion_counts_only_against_its_configuration():
     suspected = seed_row(1, "own") | {"outcome": "undecided", "exit_code": 3, "suspected": True}
     counts = tally_of([seed_row(0) | PASSED, suspected | PASSED])
     entries = [{"label": name, "properties": ["delivered"]} for name in ("even", "odd")]
-    verdict = HuntsVerdict(counts, {"configurations": entries}, 1, Gate(is_hunt=True))
+    verdict = HuntsVerdict(counts, {"configurations": entries}, 1, Gate())
     assert [reason.partition(":")[0] for reason in verdict.reasons] == ["odd"]
-
-
-def test_a_stored_hunt_is_judged_by_the_gate_of_hunts():
-    manifest = {"asked": {"configurations": []}}
-    store = SimpleNamespace(manifest=lambda: manifest, summarize=lambda *_: [])
-    assert judge_hunts(store, Gate(is_strict=True)).gate == Gate(is_strict=True, is_hunt=True)
 
 
 def test_a_row_of_an_older_release_keeps_its_warnings():

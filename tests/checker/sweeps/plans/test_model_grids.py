@@ -76,10 +76,10 @@ def test_each_size_has_the_rows_of_its_own_sweep_and_a_column_of_the_table():
     words = " ".join(done.stdout.split())
     assert "Failing runs by nodes" in words
     assert "2 3-4 any failure 0 (0–57) 100 (43–100) - delivered violated 0" in words
-    assert sweep("greeters.py --nodes=2 --seeds=3", "small").returncode == 3
+    assert sweep("greeters.py --nodes=2 --seeds=3", "small").returncode == 0
     assert sweep("greeters.py --nodes=3-4 --seeds=3", "large").returncode == 1
     assert runs_of("d") == runs_of("small") + runs_of("large")
-    assert roamcheck("report", "d", "--figures=f", "--html=p.html").returncode == 0
+    assert roamcheck("report", "d", "--figures=f", "--html=p.html").returncode == 1
     assert "delivered violated" in Path("f/failures.svg").read_text(encoding="utf-8")
     assert "Failing runs by nodes" in Path("p.html").read_text(encoding="utf-8")
     assert sweep("greeters.py --nodes=2,3 --seeds=3 --resume").returncode == 2

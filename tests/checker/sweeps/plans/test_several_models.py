@@ -51,8 +51,9 @@ def sweep(folder, *args):
 
 def statuses(folder, *options):
     done = roamcheck("report", "d", "--json", "r.json", *options, cwd=folder)
-    assert done.returncode == 0, done.stderr
-    cells = json.loads((folder / "r.json").read_text())["table"]["cells"]
+    record = json.loads((folder / "r.json").read_text())
+    assert done.returncode == record["exit_code"], done.stderr
+    cells = record["table"]["cells"]
     return [(c["network"], *(p["status"] for p in c["properties"].values())) for c in cells]
 
 

@@ -147,9 +147,9 @@ def time_for(monkeypatch):
 
 def timed(out, *words):
     """Return the exit code, with which the report must agree, and each hunt's number of runs."""
-    options = "--seconds=3000", "--strict", "--resume", "--master=none", "--json=-"
+    options = "--seconds=3000", "--resume", "--master=none", "--json=-"
     done = roamcheck("sweep", *words, *options, "--out", out)
-    assert roamcheck("report", out, "--strict").returncode == done.returncode, done.stderr
+    assert roamcheck("report", out).returncode == done.returncode, done.stderr
     records = map(json.loads, done.stdout.splitlines())
     return done.returncode, [hunt["seeds"] for each in records for hunt in each.get("hunts", ())]
 
@@ -168,14 +168,14 @@ def test_a_timed_hunt_that_is_killed_does_not_pass(tmp_path, time_for, monkeypat
     assert timed(tmp_path, *HUNT) == (0, [2])
     monkeypatch.setattr(plan, "jobs_for_missing_traces", kill)
     assert not sweep(tmp_path, *HUNT, "--seconds=3000", "--resume")["passes_strict"]
-    assert roamcheck("report", tmp_path, "--strict").returncode == 3
+    assert roamcheck("report", tmp_path).returncode == 3
 
 
 @pytest.mark.parametrize(
     ("words", "runs", "code", "says"),
     [
-        ((*HUNT, "--set=most=1,2", "--strict"), 1, 3, "1,999 seeds missing"),
-        ((*HUNT, "--set=most=1,2", "--strict"), 3, 0, "3 of the 2,000 requested runs"),
+        ((*HUNT, "--set=most=1,2"), 1, 3, "1,999 seeds missing"),
+        ((*HUNT, "--set=most=1,2"), 3, 0, "3 of the 2,000 requested runs"),
         (("--brokers=1", "--loss=0,0.1"), 1, 3, "1,999 runs missing"),
         (("--brokers=1", "--loss=0,0.1"), 3, 0, "3 of the 2,000 requested runs"),
     ],

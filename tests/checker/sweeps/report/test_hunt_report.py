@@ -107,7 +107,7 @@ def test_rows_that_name_only_the_leading_failure_clear_no_property(hunt, tmp_pat
 def test_each_cause_is_named_drawn_and_saved(hunt, tmp_path):
     options = ("--html=page.html", "--json=report.json", "--figures=.", "--traces", tmp_path)
     result = roamcheck("report", hunt, *options, cwd=tmp_path)
-    assert (result.returncode, result.stderr) == (0, "")
+    assert (result.returncode, result.stderr) == (1, "")
     causes = json.loads((tmp_path / "report.json").read_text())["causes"]
     readings = next(cause["readings"] for cause in causes if cause["readings"])
     page = (tmp_path / "page.html").read_text()
@@ -173,7 +173,7 @@ def test_an_incomplete_result_says_so(hunt, tmp_path, change, expected):
     folder = rewritten(hunt, tmp_path, change)
     result = roamcheck("report", folder, "--html=p.html", "-v", cwd=tmp_path)
     assert closing(result.stdout).word != "PASSED"
-    assert result.returncode == 0
+    assert result.returncode in (1, 2, 3)
     assert expected in result.stdout
     assert expected.replace("<i>", "&lt;i&gt;") in (tmp_path / "p.html").read_text()
 

@@ -64,7 +64,7 @@ def page_of(folder, tmp_path, *options):
     path = tmp_path / "report.html"
     arguments = (folder, "--master=none", "--traces=traces", "--html", path, *options)
     result = roamcheck("report", *arguments, cwd=tmp_path)
-    assert result.returncode == 0, result.stderr
+    assert path.exists(), result.stderr
     return result.stdout, path.read_text(encoding="utf-8")
 
 

@@ -65,7 +65,7 @@ def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
     expected = roamcheck("report", root / "out", *options, cwd=root)
     actual = roamcheck("report", f"{MOUNT}/out", options[0], cwd=tmp_path)
     assert (actual.returncode, actual.stderr, actual.stdout) == (
-        0,
+        expected.returncode,
         expected.stderr,
         expected.stdout,
     )

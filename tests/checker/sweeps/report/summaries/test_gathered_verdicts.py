@@ -4,12 +4,8 @@ import json
 
 import pytest
 
-from roamcheck.checker.sweeps.report.summaries.verdict import (
-    Configuration,
-    SweepVerdict,
-    by_number,
-    drop_refuted,
-)
+from roamcheck.checker.sweeps.plans.configurations import Configuration, by_number, drop_refuted
+from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -37,9 +33,9 @@ def verdict_on(rows, gate=None, **options):
     ("rows", "options", "code", "reasons"),
     [
         ([HOLDS, HOLDS], {}, 0, []),
-        ([HOLDS, DOUBTFUL], {}, 0, ["a warning in 1 configuration"]),
-        ([DOUBTFUL], {"gate": Gate(is_strict=True)}, 3, ["a warning in 1 configuration"]),
-        ([DOUBTFUL], {"gate": Gate(is_strict=True, accept=("vacuous",))}, 0, []),
+        ([HOLDS, DOUBTFUL], {}, 3, ["a doubt in 1 configuration"]),
+        ([DOUBTFUL], {"gate": Gate(accepts_all=True)}, 0, []),
+        ([DOUBTFUL], {"gate": Gate(accept=("vacuous",))}, 0, []),
         ([VIOLATED, HOLDS, VIOLATED], {}, 1, ["a violation in 2 configurations"]),
         ([UNDECIDED], {}, 3, ["an undecided search in 1 configuration"]),
         ([ERROR], {}, 3, ["a failed job in 1 configuration"]),
@@ -56,8 +52,8 @@ def test_exit_code_and_reasons(rows, options, code, reasons):
     verdict = verdict_on(rows, **options)
     record = verdict.to_json()
     assert (record["exit_code"], record["reasons"]) == (code, reasons)
-    assert record["passes_strict"] is (not reasons)
-    assert verdict.passes_warnings_aside is (code == 0 or rows == [DOUBTFUL])
+    assert record["passes_strict"] is not (bool(reasons) or verdict.gate.accepts_all)
+    assert (verdict.accepting_all().exit_code == 0) is (code == 0 or DOUBTFUL in rows)
 
 
 @pytest.mark.parametrize(
@@ -74,6 +70,23 @@ def test_a_configuration_has_the_outcome_of_its_worst_job(exploration, search, o
     verdict = verdict_on([exploration, search | {"number": 0, "seed": 1}])
     (configuration,) = verdict.configurations.values()
     assert (configuration.outcome, configuration.code) == (outcome, code)
+
+
+@pytest.mark.parametrize(
+    ("code", "is_acceptable"),
+    [
+        ("repeated-option", True),
+        ("unfinished-search", False),
+        ("failed-audit", False),
+        ("old-result", False),
+        ("of-a-later-release", False),
+    ],
+)
+def test_a_former_code_still_keeps_its_row_from_passing(code, is_acceptable):
+    facts = json.dumps({"doubts": [code]})
+    row = DOUBTFUL | {"warning_codes": [code], "warning_subjects": [None], "gate_facts": facts}
+    verdict = verdict_on([row])
+    assert (verdict.exit_code, verdict.accepting_all().exit_code) == (3, 0 if is_acceptable else 3)
 
 
 def test_a_warning_is_listed_once_after_its_first_configuration():

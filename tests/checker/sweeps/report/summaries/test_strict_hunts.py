@@ -1,4 +1,4 @@
-"""A swept hunt and its report give the warnings and the exit code of `hunt --strict`."""
+"""A swept hunt and its report give the warnings and the exit code of `hunt`."""
 
 import json
 import re
@@ -58,9 +58,9 @@ def network(case):
     return [f"{__file__}:model", "--nodes=2", "--steps=40", f"--set=case={case}"]
 
 
-def strictly(folder, *words):
+def judged(folder, *words):
     """Return the exit code, the JSON, and the options that the command advises."""
-    done = roamcheck(*words, "--strict", "--json=out.json", cwd=folder)
+    done = roamcheck(*words, "--json=out.json", cwd=folder)
     assert done.returncode != 2, done.stderr
     advice = shlex.split(" ".join(re.findall(r"--accept (?:'[^']*'|\S+)", done.stdout)))
     return done.returncode, json.loads((folder / "out.json").read_text()), advice
@@ -68,7 +68,7 @@ def strictly(folder, *words):
 
 def sweep(folder, words, seeds):
     options = f"--seeds={seeds}", "--strategy=swarm", "--master=none", "--out=swept"
-    return strictly(folder, "sweep", *words, *options)
+    return judged(folder, "sweep", *words, *options)
 
 
 CASES = {  # the options, the seeds, the exit code, and the codes of the warnings to accept
@@ -88,22 +88,22 @@ CASES = {  # the options, the seeds, the exit code, and the codes of the warning
 def test_all_three_agree_and_their_advice_works(case, tmp_path):
     words, seeds, expected, codes = CASES[case]
     hunt = "hunt", *words, f"--examples={seeds}", "--strategy=swarm"
-    code, hunted, advice = strictly(tmp_path, *hunt)
+    code, hunted, advice = judged(tmp_path, *hunt)
     assert (code, [label.partition(":")[0] for label in advice[1::2]]) == (expected, codes)
-    answers = sweep(tmp_path, words, seeds), strictly(tmp_path, "report", "swept")
+    answers = sweep(tmp_path, words, seeds), judged(tmp_path, "report", "swept")
     for code, record, own_advice in answers:
         label = record["hunts"][0]["label"]
         assert (code, own_advice) == (expected, advice)
         assert record["warnings"] == [f"{label}: {text}" for text in hunted["warnings"]]
     if advice:
-        assert strictly(tmp_path, *hunt, *advice)[0] == 0
-        assert strictly(tmp_path, "report", "swept", *advice)[0] == 0
+        assert judged(tmp_path, *hunt, *advice)[0] == 0
+        assert judged(tmp_path, "report", "swept", *advice)[0] == 0
 
 
 def test_a_run_that_was_cut_off_is_not_counted_as_judged():
     result = api.hunt(protocol="mft-pubsub-r", brokers=2, steps=30, examples=10, strategy="swarm")
     assert 0 < result.unfinished_runs == 10 - result.judged_runs["eventual-quiescence"]
-    assert (result.ok, result.passes_strict, result.has_judged_nothing) == (True, False, False)
+    assert (result.ok, result.passes_strict, result.has_judged_nothing) == (False, False, False)
 
 
 def test_a_hunt_that_never_rests_has_judged_nothing():
@@ -114,11 +114,11 @@ def test_a_hunt_that_never_rests_has_judged_nothing():
 def test_missing_seeds_and_old_rows_never_pass(tmp_path):
     sweep(tmp_path, network("clean"), 2)
     verdict = judge_hunts(LocalStore(tmp_path / "swept"), Gate())
-    assert (verdict.exit_code, verdict.passes_strict) == (3, True)
+    assert (verdict.exit_code, verdict.passes_strict) == (0, True)
     assert not replace(verdict, planned_seeds=3).passes_strict
     for path in (tmp_path / "swept" / "jobs").glob("*.parquet"):
         pq.write_table(pq.read_table(path).drop_columns("gate_facts"), path)
-    assert strictly(tmp_path, "report", "swept")[0] == 3
+    assert judged(tmp_path, "report", "swept")[0] == 3
 
 
 def test_the_warning_of_one_graph_hides_no_other_kind_in_any_order():

@@ -80,16 +80,15 @@ def sweep(words):
         ("model.py:grid --set=n=1,0", "UNDECIDED", 2),
         ("model.py:grid --max-states=1", "UNDECIDED", 3),
         ("model.py:grid --set=n=9 --max-states=1 --seeds=3", "FAILED", 1),
-        ("model.py:grid --set=n=2 --strict", "NOT PASSED", 3),
+        ("model.py:grid --set=n=2", "NOT PASSED", 3),
         ("model.py:grid --set=n=9 --loss=0.1", "FAILED", 1),
         ("model.py:grid model.py:rival --set=n=9", "FAILED", 1),
-        ("model.py:drawn --nodes=2-3 --seeds=2", "UNDECIDED", 3),
-        ("model.py:drawn --nodes=2-3 --seeds=2 --strict", "NOT PASSED", 3),
+        ("model.py:drawn --nodes=2-3 --seeds=2", "NOT PASSED", 3),
         ("model.py:drawn --nodes=2-3 --seeds=2 --set=n=9", "FAILED", 1),
         ("model.py:drawn --nodes=2 --concurrent-moves=1 --set=n=9", "FAILED", 1),
         ("model.py:program --deviations=1", "FAILED", 1),
         pytest.param("client-then-broker", "FAILED", 1, marks=pytest.mark.slow),
-        ("broker-migration --protocol=phoenix", "UNDECIDED", 0),  # which does not apply
+        ("broker-migration --protocol=phoenix", "UNDECIDED", 3),  # which does not apply
         pytest.param(f"{HUNT} --kinds=migrate", "FAILED", 1, marks=pytest.mark.slow),
     ],
 )
@@ -100,30 +99,19 @@ def test_each_step_leads_to_the_next(words, word, code):
     assert first.command[:3] == ["roamcheck", "report", "my results"]
     reported = roamcheck(*first.command[1:])
     second = closing(reported.stdout)
-    assert second.word == word
-    assert "has no effect" not in reported.stderr
+    assert (second.word, reported.returncode) == (word, code)
     usual = {"PASSED": 0, "FAILED": 1}.get(word, 3)
     for done, block in (swept, first), (reported, second):
         assert (f"exit code {done.returncode}" in block.text) == (done.returncode != usual)
     assert ("--open" in second.command) == (word == "FAILED" and "--loss" not in words)
     following = roamcheck(*(each for each in second.command[1:] if each != "--open"))
-    assert following.returncode == reported.returncode, following.stderr
+    assert following.returncode == (0 if "replay" in second.command else code), following.stderr
 
 
-@pytest.mark.parametrize(
-    ("options", "advice", "code"),
-    [
-        ("--accept=idle-network", "no run failed; --strict makes this a pass", 0),
-        ("", "--strict makes this a pass once the warnings are fixed or accepted", 3),
-    ],
-)
-def test_a_hunt_without_a_failure_says_what_strict_would_do(options, advice, code):
-    words = f"model.py:drawn --nodes=2 --seeds=2 {options}"
-    text = flat(sweep(words).stdout)
-    assert advice in text
-    assert ("once the warnings" in text) == (code != 0)
-    reported = roamcheck("report", "my results", "--strict", *options.split())
-    for done in reported, sweep(f"{words} --resume --strict"):
+@pytest.mark.parametrize(("options", "code"), [("--accept=idle-network", 0), ("", 3)])
+def test_a_hunt_without_a_failure_passes_once_its_doubts_are_accepted(options, code):
+    swept = sweep(f"model.py:drawn --nodes=2 --seeds=2 {options}")
+    for done in swept, roamcheck("report", "my results"):
         assert (closing(done.stdout).word == "PASSED", done.returncode) == (code == 0, code)
 
 

@@ -8,19 +8,22 @@ failure that needs that fault is a doubt. Writing the keyword, with any value, s
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, Protocol, Self, TypeVar
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.registry import plain_nodes
-from roamcheck.model.compiler.validation import combination_errors
-from roamcheck.model.network import PROGRAM_SETTINGS, Network, is_stated
+from roamcheck.model.compiler.validation import is_left_open
+from roamcheck.model.network import PROGRAM_SETTINGS, Network
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-if TYPE_CHECKING:
-    from .networks.system import NetworkSystem
 
-S = TypeVar("S", bound="NetworkSystem")
+class Changeable(Protocol):
+    """The part of `NetworkSystem` that this module needs."""
+
+    def trying(self, changes: Mapping[str, Any]) -> Self: ...
+
+
+S = TypeVar("S", bound=Changeable)
 
 
 class Assumption(NamedTuple):
@@ -36,13 +39,11 @@ class Assumption(NamedTuple):
         """Return whether a valid network leaves the keyword out, and can have the fault."""
         if self.keyword in PROGRAM_SETTINGS:  # only a built program can tell; see `signs`
             return len(plain_nodes(network)) < len(network.initial_nodes()[0])
-        if is_stated(network, self.keyword):
-            return False
         if self == ATOMIC_HANDLERS and not FaultBudget(network, "crashes"):
             return False
         if self == LATE_ACCEPTS and len(plain_nodes(network)) < 2:
             return False
-        return not any(combination_errors(replace(network, **{self.keyword: self.dropping})))
+        return is_left_open(network, self.keyword, self.dropping)
 
     def signs(self, warnings: Iterable[CodedWarning]) -> list[CodedWarning]:
         """Return the warnings by which a search says that it has relied on the assumption.

@@ -9,11 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from roamcheck.checker.core.unstated import TRANSPORT
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.base import at_most, node_classes
 from roamcheck.model.compiler.faults.registry import assumed_faults, dropping_faults
 from roamcheck.model.compiler.steps import CUTTING
+from roamcheck.model.compiler.validation import is_left_open
 from roamcheck.model.interface import Step
 from roamcheck.model.network import ALL, Move, Network, Walk
 from roamcheck.nodes.guards.lint import Mentions
@@ -38,7 +38,7 @@ def assumed(net: Network, learned: Learned) -> Iterator[str]:
     elif FaultBudget(net, "disconnects"):
         yield "each end detects a disconnect separately"
     # If the transport is still open, a second search tries TCP, and so nothing is assumed.
-    is_link = net.transport == "link" and not TRANSPORT.is_open(net)
+    is_link = net.transport == "link" and not is_left_open(net, "transport", "tcp")
     if is_link and net.world == "real" and may_reconnect(net, learned):
         yield "a link returns only after both ends have noticed its failure"
     # The assumptions on timers apply only without a latency. With one, durations decide.

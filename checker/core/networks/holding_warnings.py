@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.core.unstated import TRANSPORT
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import (
     NOTED_RETURN,
@@ -27,6 +26,7 @@ from roamcheck.model.compiler.predicates.properties import (
     nodes_of_class,
     required_parameters,
 )
+from roamcheck.model.compiler.validation import is_left_open
 from roamcheck.model.interface import Model
 from roamcheck.nodes.analysis.annotations import resolved_parameters
 from roamcheck.nodes.analysis.field_reads import node_reads
@@ -91,7 +91,7 @@ def property_mistakes(compiler: NetworkCompiler, holding: set[str]) -> Iterator[
 
 def unexplored_reconnects(compiler: NetworkCompiler) -> Iterator[CodedWarning]:
     has_waited = any(event == WAITING_RECONNECT for _, event in compiler.events_seen)
-    if has_waited and TRANSPORT.is_open(compiler.net):
+    if has_waited and is_left_open(compiler.net, "transport", "tcp"):
         yield CodedWarning(
             Code.TRANSPORT,
             'overlapping reconnects were not explored; use transport="tcp" to explore them; an'

@@ -29,7 +29,6 @@ from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .buildable import BuildableNetwork
-from .holding_warnings import untried_faults
 from .unreached import SearchGaps, missed_lines
 from .warnings import network_warnings, unrequested_failures
 
@@ -78,6 +77,8 @@ class NetworkReview(Review):
             yield from unrequested_failures(self.system.network, self.guards.texts)
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
         if self.compiler is not None and exploration is not None and may_pass(exploration):
+            from .holding_warnings import untried_faults
+
             yield from untried_faults(self.compiler)
 
     def guard_bounds(self) -> list[str]:

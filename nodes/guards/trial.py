@@ -52,7 +52,7 @@ class Record(NamedTuple):
 class Trial:
     """The reasons to doubt that some code is pure, and a sample of its calls to repeat."""
 
-    def __init__(self, is_memo: Callable[[str], bool]) -> None:
+    def __init__(self, is_memo: Callable[[str], bool] = lambda name: False) -> None:
         self.is_memo = is_memo  # whether the source shows that a changed global affects no result
         self.causes: dict[str, str] = {}  # each reason, by the name to list in `harmless`
         # The advice to show for each clock that was read. The usual advice, to list the cause in

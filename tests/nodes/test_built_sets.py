@@ -131,7 +131,8 @@ def test_orders_that_are_left_out_get_a_warning(kind, body, write):
 
 @every_kind
 def test_a_set_of_numbers_keeps_the_order_that_a_model_relies_on(kind, write):
-    assert check(write(kind, ORDER.format("{1, 2, 3}"), "n.out in (None, (1, 2, 3))")).ok
+    model = write(kind, ORDER.format("{1, 2, 3}"), "n.out in (None, (1, 2, 3))")
+    assert check(model, accept="set-order").ok
 
 
 @every_kind

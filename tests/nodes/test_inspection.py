@@ -90,7 +90,7 @@ def frozen(): return network({"a": Frozen()})
 @pytest.mark.parametrize("name", ["program", "classes", "frozen"])
 def test_a_check_runs_no_hook(name, tmp_path):
     (tmp_path / "hooks.py").write_text(MODEL)
-    done = roamcheck("check", f"hooks.py:{name}", cwd=tmp_path)
+    done = roamcheck("check", f"hooks.py:{name}", "--accept=blind-property", cwd=tmp_path)
     assert done.returncode == 1, done.stderr
     assert flat(done.stdout).startswith("holds right violated wrong in")
     assert "HookRan" not in done.stdout + done.stderr

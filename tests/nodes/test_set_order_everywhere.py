@@ -466,7 +466,7 @@ def test_goal_is_reached_in_some_order_and_leads_to_warns(check):
     source = model("property of frozen nodes", "return next(iter(s))")
     source += "def last(a): return compute(a.members) == 'z'\n"
     result, _ = check(source.replace("always=[same]", "sometimes=[last], leads_to=[(last, last)]"))
-    assert result["last"].status == "comes-about"
+    assert result.lenient["last"].status == "comes-about"
     assert "only some of its orders" in " ".join(result.warnings)
 
 

@@ -246,7 +246,7 @@ def test_the_probe_for_vacuous_properties_changes_nothing(outside):
     code = "def p(n):\n    try: return n.got < 2\n    except LookupError: harm(); return True"
     done = use("property", outside.model(network(code, options="always=[p]"), *WAYS["delete"]))
     outside.assert_unchanged()
-    assert done.returncode == 0, done.stderr
+    assert (done.returncode, "[native-call]" in done.stderr) == (3, True), done.stderr
 
 
 ENDINGS = ["try: await asyncio.Future()\n        finally: harm()", "harm()"]

@@ -62,7 +62,8 @@ def test_property_may_keep_its_own_globals():
         received.append(node.received)
         return True
 
-    assert check(Network({"node": Collector()}, moves=[Tell("node", 1)], always=[record])).ok
+    network = Network({"node": Collector()}, moves=[Tell("node", 1)], always=[record])
+    assert check(network, accept="shared-state").ok
     assert [1] in received
 
 

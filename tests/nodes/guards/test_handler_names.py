@@ -70,7 +70,7 @@ def test_actions_with_other_parameters_is_an_ordinary_method_and_act_is_reported
             return [1]
 
     result = run(Planner(), GO)
-    assert result.ok
+    assert result.is_refused
     assert any("Planner.act is not used as a handler" in text for text in result.warnings)
 
 
@@ -223,7 +223,7 @@ both_kinds = pytest.mark.parametrize("base", [Counter, FrozenCounter])
 
 def assert_warns(node, text, *moves):
     result = run(node, *moves)
-    assert result.ok
+    assert result.is_refused
     assert sum(text in warning for warning in result.warnings) == 1
 
 
@@ -239,12 +239,12 @@ def test_query_may_resemble_a_handler_that_the_class_lacks(base):
 
 
 @both_kinds
-def test_similar_method_that_only_a_property_calls_is_not_refused(base):
+def test_similar_method_that_only_a_property_calls_is_only_a_doubt(base):
     class Timed(base):
         def started(self):
             return self.count.bit_length()
 
-    assert check(Network({"a": Timed()}, always=[lambda a: not a.started()])).ok
+    assert check(Network({"a": Timed()}, always=[lambda a: not a.started()])).is_refused
 
 
 @both_kinds

@@ -442,8 +442,8 @@ def test_a_cached_result_of_a_library_gets_a_warning_only_if_it_changes(run, kin
 
 
 @pytest.mark.parametrize("kind", ["frozen", "move", "property"])
-def test_code_may_print_into_a_buffer(run, kind):
-    assert run(kind, "OUT = io.StringIO()", "print(n, file=OUT)").ok
+def test_printing_into_a_shared_buffer_is_only_a_doubt(run, kind):
+    assert run(kind, "OUT = io.StringIO()", "print(n, file=OUT)").is_refused
 
 
 @pytest.mark.parametrize(

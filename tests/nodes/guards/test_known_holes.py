@@ -95,7 +95,7 @@ def test_verdict_locates_hidden_state_and_clocks(name, tmp_path):
 
 def test_command_prints_the_warning(tmp_path):
     done = roamcheck("check", LOCAL_SET.write(tmp_path))
-    assert done.returncode == 0
+    assert done.returncode == 3
     assert LOCAL_SET.location("next(iter") in done.stdout + done.stderr
 
 

@@ -147,7 +147,9 @@ def test_a_read_that_would_miss_the_programs_file_is_refused(code, run):
     ),
 )
 def test_reading_and_writing_to_memory_are_not_refused(setup, code, run):
-    assert run("node", code, setup).ok
+    result = run("node", code, setup)
+    assert result.lenient.ok
+    assert {each.label for each in result.doubts} <= {"process-state:os.environ"}  # pyarrow.ipc
 
 
 def test_pyarrows_own_readers_may_open_a_file_that_the_program_has_not_changed(run):

@@ -29,7 +29,8 @@ def test_library_alias_gets_the_most_specific_stub_and_is_restored(entries, expe
     def reads_stub(reader):
         return reader.time == expected
 
-    check(Network({"reader": Reader()}, always=[reads_stub])).assert_holds()
+    # The less specific stub is never called.
+    check(Network({"reader": Reader()}, always=[reads_stub]), accept="unused-stub").assert_holds()
     assert library.now is time.monotonic
 
 

@@ -318,8 +318,10 @@ class HuntTotals:
         """
         warnings = [*self.ending_warnings()]
         if not excuses_unjudged:
-            named = {*self.false_in_cycles, *(self.smallest[1].unchecked if self.smallest else ())}
-            warnings += (self.if_never_judged[n] for n in self.never_judged() if n not in named)
+            # Also warn if `unfinished-run` names the property: to accept that some runs are cut off
+            # is not to accept that all are.
+            names = (name for name in self.never_judged() if name not in self.false_in_cycles)
+            warnings += (self.if_never_judged[name] for name in names)
             warnings += self.unused
         warnings += [*self.given, *of_guards, *([*self.searched] or of_finding)]
         if not have_all_failed:  # if all properties have failed, none was missed

@@ -132,6 +132,11 @@ class FindingOutput(ABC, Generic[F]):
         traced = [finding for finding in findings if finding.trace is not None]
         chosen = traced if self.reporter.tell == "all" else traced[:1]
         if self.reporter.shows_traces(result):
+            if self.reporter.tell == "all" or not chosen:
+                for name, trace in result.warning_traces.items():
+                    if trace.violation is not None:  # the start of an endless run is only saved
+                        text = trace.text(report.is_verbose())
+                        report.print_trace(f"\n{name}: the trace of the warning\n{text}")
             for finding in (*chosen[1:], *chosen[:1]):  # the main trace goes last, by the ending
                 self.reporter.print_trace(finding.name, finding.outcome)
         return chosen

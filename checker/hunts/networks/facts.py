@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
+from functools import cached_property
 
 from roamcheck.checker.core.networks.livelock import livelock_warning
+from roamcheck.checker.core.networks.reach import beyond_at_most
 from roamcheck.checker.hunts.totals import AT_STEP_LIMIT, RunFacts, Unfinished
 from roamcheck.checker.support.text import plural
 from roamcheck.model.compiler.predicates.properties import declared_properties
@@ -16,11 +18,13 @@ from roamcheck.model.compiler.predicates.traps import rests_only_after
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .coverage.exercise import count_moves
+from .coverage.exercise import count_moves, move_name, own_move_name
+from .execution.actions import key_of
 from .runs import PASSING, FastRun, Shortfall
 from .slow_path import SearchedRun
 from .system import GraphSystem
 
+MAX_REACH_NODES = 300  # `beyond_at_most` looks at every pair of nodes
 NEEDS = {  # for each kind of property, what a run must do to judge it
     PropertyKind.QUIESCENT: "becomes quiescent",
     PropertyKind.TERMINATION: "becomes quiescent",
@@ -65,7 +69,7 @@ class RunReview:
                 facts,
                 far_limits=exercise.far_limits,
                 observed=[*facts.observed, *exercise.warnings],
-                supported=sorted(exercise.supported.difference(Shortfall.ALL)),
+                supported=sorted(map(self.softened, exercise.supported.difference(Shortfall.ALL))),
                 shortfalls=sorted([*facts.shortfalls, *exercise.supported & {*Shortfall.ALL}]),
                 refuted=sorted([*facts.refuted, *map(str, exercise.refuted)]),
             )
@@ -80,6 +84,22 @@ class RunReview:
         if run.timing is not None and run.ending in PASSING:
             return replace(facts, unfired_timer=run.timing.unawaited, held=run.timing.held)
         return facts
+
+    def softened(self, warning: CodedWarning) -> CodedWarning:
+        """Return the warning, but as a note if `at_most` keeps its move out of reach."""
+        if warning.code is Code.UNUSED_MOVE and warning.subject in self.moves_beyond_bound:
+            # Keep the text, by which a run that makes the move refutes the warning.
+            return CodedWarning(Code.UNREACHED_MOVE, warning, warning.subject)
+        return warning
+
+    @cached_property
+    def moves_beyond_bound(self) -> set[str]:
+        """The names that warnings use for the optional moves which need earlier moves."""
+        network = self.system.network
+        if len(network.initial_nodes()[0]) > MAX_REACH_NODES:
+            return set()
+        keys = map(key_of, beyond_at_most(network))
+        return {name for key in keys for name in (move_name(key), own_move_name(key))}
 
     def unfinished(self, run: FastRun | SearchedRun) -> Unfinished:
         names = ", ".join(map(self.system.label, run.unchecked))

@@ -134,7 +134,8 @@ def trial_of(
     """Make `tries` runs on the graph of `usual`. Return the first that fails, or else the last."""
     graph = usual.graph
     if why_not_fast(hunter.hunt.network(graph)) is not None:  # it has programs
-        return search_graph(hunter.hunt, graph, seed, tries)
+        # A try of theirs is several runs, unless it only cuts a step short.
+        return search_graph(hunter.hunt, graph, seed, tries if assumption == ATOMIC_HANDLERS else 1)
     for number in range(seed + 1, seed + 1 + tries):
         rng = Random(f"trial {seed} {number}")
         running = launcher.start(hunter.hunt.network(graph), graph, rng)

@@ -48,6 +48,7 @@ from .shrinking import shrink
 from .steps import InPlace
 
 NEED_OWED_EVENT = ("delivered", "eventual-delivery")
+NEED_EVENT = ("no-duplicate", "no-replay", "publisher-order")  # only a published one breaks these
 BASE_OUTCOMES = {
     "holds": "satisfies this property",
     "lacks": "has no such property",
@@ -144,6 +145,10 @@ def never_judged_warning(name: str) -> CodedWarning:
             f"no run was quiescent with an event owed to an attached subscriber, so none has judged"
             f" {name}; raise --seeds, --moves or --steps"
         )
+    if name in NEED_EVENT:
+        text = (
+            f"no run published an event, so none has judged {name}; raise --moves, or widen --kinds"
+        )
     return CodedWarning(Code.NEVER_JUDGED, text, name)
 
 
@@ -198,6 +203,8 @@ class ScenarioHunter(SeedHunter[BrokerRun, SeedFinding]):
         if run.is_cut_off or not run.has_rested:
             own = (prop.name for prop in self.hunter.checks.own_at_rest)
             missed = {*AT_REST, *NEVER_AT_REST, *own}
+        if run.peaks is not None and not (run.peaks.events or run.failures):
+            missed.update(NEED_EVENT)
         config = self.hunter.hunt.config
         missed -= {each.property for each in run.failures}
         return [n for n in config.properties if n in missed and not config.not_applicable(n)]

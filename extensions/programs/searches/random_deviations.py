@@ -196,13 +196,14 @@ class LateFaultPrompter(RandomPrompter):
 class CuttingPrompter(RandomPrompter):
     """Crashes a node within a random step of the natural run, and makes no other deviation.
 
-    Only a step that sends can be cut short, so the crash is offered at several points in a row.
+    Only a step that sends can be cut short, so the crash is offered for several steps in a row.
     """
 
     def __init__(self, natural: ImprovisedExecution, rng: Random) -> None:
         super().__init__(natural, rng, is_uniform=True)
-        self.next_point = rng.randrange(self.last_point - PATIENCE)
-        self.last_point = self.next_point + PATIENCE
+        # Count steps, since an offer that turns out to be disabled uses up a point.
+        self.next_step = rng.randrange(min(self.last_point - PATIENCE, len(natural.run.taken)) or 1)
+        self.last_point = self.next_step + 2 * PATIENCE
 
     @override
     def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
@@ -210,10 +211,10 @@ class CuttingPrompter(RandomPrompter):
 
     @override
     def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
-        now = execution.point.number
-        if natural is None or not self.next_point <= now <= self.last_point:
+        steps = len(execution.run.taken)
+        if natural is None or steps < self.next_step or execution.point.number > self.last_point:
             return None
-        self.next_point = now + 1
+        self.next_step = steps + 1
         if (key := execution.alternatives.cut_short(natural)) is None:
             return None
         return Take(execution.point, key, (DeviationKind.FAULT,), length=self.length(execution))

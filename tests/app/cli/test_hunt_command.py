@@ -19,7 +19,7 @@ SMALL = {"nodes": 2, "examples": 2, "strategy": "swarm"}
 
 
 def test_a_hunt_without_a_failure_passes_as_a_sample(tmp_path):
-    done = roamcheck("hunt", GRAPHS, "--examples=2", "--strict", "--json=out", cwd=tmp_path)
+    done = roamcheck("hunt", GRAPHS, "--examples=2", "--json=out", cwd=tmp_path)
     record = json.loads((tmp_path / "out").read_text())
     assert (done.returncode, record["exit_code"], record["hunt"]["nodes"]) == (0, 0, [2, 32])
     assert "not a proof" in done.stdout
@@ -38,13 +38,13 @@ def test_a_failing_run_fails_the_hunt():
         result.assert_holds()
 
 
-def test_a_warning_fails_only_a_strict_hunt():
-    assert hunt(GRAPHS, steps=1, **SMALL).ok
-    strict = hunt(GRAPHS, steps=1, strict=True, **SMALL)
-    assert strict.exit_code == 3
-    assert closing(str(strict)).text.startswith("NOT PASSED [unfinished-run]")
-    with pytest.raises(AssertionError, match="strict"):
-        strict.assert_holds()
+def test_a_doubt_fails_a_hunt_unless_it_is_accepted():
+    assert hunt(GRAPHS, steps=1, strict=False, **SMALL).ok
+    doubted = hunt(GRAPHS, steps=1, **SMALL)
+    assert doubted.exit_code == 3
+    assert closing(str(doubted)).text.startswith("NOT PASSED [unfinished-run")
+    with pytest.raises(AssertionError, match="unfinished-run"):
+        doubted.assert_holds()
 
 
 def test_no_run_an_interrupt_or_an_unconfirmed_failure_never_passes():

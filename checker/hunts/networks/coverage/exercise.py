@@ -160,6 +160,11 @@ def move_name(key: Key) -> str:
     return key[2] if key[0] == "call" else MOVE_NAMES[key[0]]
 
 
+def own_move_name(key: Key) -> str:
+    """Return a move's name with the node that makes it, if any, as in "Walk of phone"."""
+    return " of ".join([move_name(key), *key[1][:1]])
+
+
 def count_moves(network: Network, run: FastRun) -> int:
     """Count the run's moves and faults, except those that a library such as `pubsub` hides."""
     hooks = NetworkHooks.of(network)
@@ -185,7 +190,7 @@ def move_claims(running: RunningNetwork, taken: list[Key]) -> Iterator[Claim]:
         # A node outside the graph, such as a phone, exists in every run. So the warning can name
         # it.
         if nodes and nodes[0] not in running.graph and action not in ("call", "act", *actions.bare):
-            name += f" of {nodes[0]}"
+            name = own_move_name(key)
         text = f"the move {name} never happens: it was not enabled in any run that tried it"
         return CodedWarning(Code.UNUSED_MOVE, text, name)
 

@@ -46,6 +46,7 @@ from roamcheck.checker.hunts.networks.runs import (
     MESSAGE_FAULTS,
     ON_REST,
     REST,
+    Ending,
     FastRun,
     GraphStep,
 )
@@ -168,6 +169,9 @@ class Driver(ABC):
         judged = {prop.name for prop in judgement.judged if prop.matches_nodes}
         if judgement.ending in INCOMPLETE and all(step == REST for step in running.steps):
             judged.clear()  # the constraint has allowed no step
+        if judgement.ending is Ending.STEP_LIMIT:
+            # An earlier rest does not count, since a later move may have started a livelock.
+            judged.difference_update(prop.name for prop in running.monitors.at_rest)
         if self.rest_timed_out:
             judged.difference_update(prop.name for prop in running.monitors.lasting)
         return FastRun(

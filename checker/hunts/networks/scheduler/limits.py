@@ -10,6 +10,8 @@ from roamcheck.checker.hunts.networks.runs import MAX_STEPS
 
 MAX_TIMED_STEPS = 100_000  # high, since beacons use most steps while the run awaits convergence
 MAX_STEPS_PER_NODE = 5_000  # raises the limit for large networks, so they get as many periods
+MOST_EXTRA_FACTOR = 3  # a wait for `time_limit` may take this many times the usual limit on top
+STEP_MARGIN = 1.2  # the rate of steps varies
 
 
 class ShrinkLimits(NamedTuple):
@@ -26,6 +28,15 @@ class Limits(NamedTuple):
     is_stated: bool = False  # whether `--steps` set it; if not, long pauses raise the limit
     rounds: int = USUAL_ROUNDS  # the rounds of timers for which liveness properties must hold
     patience: ShrinkLimits | None = None
+
+    def extra_steps(self, time_left: float, steps_per_time: float) -> int:
+        """Return the steps to add so that a run can wait for the rest of a stated `time_limit`.
+
+        Return 0 if the user has set the steps, or if the wait would be too costly.
+        """
+        needed = int(time_left * steps_per_time * STEP_MARGIN)
+        is_cheap = needed <= MOST_EXTRA_FACTOR * self.steps
+        return needed if is_cheap and not self.is_stated and self.patience is None else 0
 
 
 def default_steps(running: RunningNetwork) -> int:

@@ -254,7 +254,14 @@ class TimedDriver(Driver):
         """
         if self.timeline.has_stated_limit():
             steps = self.max_steps // 2 if self.limits.is_stated else self.max_steps
-            self.waits[Shortfall.EXPIRY] = self.wait(self.timeline.time_limit, steps)
+            layout = self.running.layout
+            start = layout.now
+            is_complete = self.wait(self.timeline.time_limit, steps)
+            if not is_complete and (waited := layout.now - start):
+                left = self.timeline.time_limit - waited
+                if extra := self.limits.extra_steps(left, steps / waited):
+                    is_complete = self.wait(left, extra)
+            self.waits[Shortfall.EXPIRY] = is_complete
         else:
             self.wait(self.timeline.time_limit, self.pause_steps)
             self.waits[Shortfall.EXPIRY] = True

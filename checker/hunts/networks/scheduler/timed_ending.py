@@ -54,6 +54,7 @@ class TimedEnding:
         self.timeline = events.timeline
         self.lapses = events.timeline.lapses
 
+        self.limits = limits
         self.rounds = limits.rounds
         self.patience = limits.patience
         self.size = len(self.layout.nodes)
@@ -84,7 +85,12 @@ class TimedEnding:
         # If a property needs quiescence and the run never gets there, only a cycle decides it. So
         # the second half of the steps has no random times, which lets a state repeat.
         halfway = (len(running.steps) + max_steps) // 2
-        while not self.judgement.ending and len(running.steps) < max_steps:
+        usual_steps = max_steps
+        while not self.judgement.ending:
+            if len(running.steps) >= max_steps == usual_steps:
+                max_steps += self.steps_to_time_limit()
+            if len(running.steps) >= max_steps:
+                break
             if self.monitors.needs_rest and len(running.steps) >= halfway:
                 agenda.schedule.stop_drawing()
             running.is_cut_off = False
@@ -112,6 +118,14 @@ class TimedEnding:
                 anchor_time = time
             self.events.serve(event)
         return self.timeline.give_up(Ending.STEP_LIMIT)  # no effect if the run has ended
+
+    def steps_to_time_limit(self) -> int:
+        """Return the extra steps with which a passing run can outlast a stated `time_limit`."""
+        now = self.layout.now
+        if not (now and self.owes_time()) or self.lapses.current or self.monitors.needs_rest:
+            return 0
+        end = self.lapses.good_time + self.timeline.clock_wait_limit() + self.round_time()
+        return self.limits.extra_steps(end - now, len(self.running.steps) / now)
 
     def round_time(self) -> int:
         return max(self.clock.longest, self.clock.latency[1] * self.size)

@@ -271,7 +271,7 @@ def mixed(graph, seed):
     return Network(nodes, graph, transport="link", always=[all_well], **keywords)
 
 
-def strict_warnings(result):
+def doubts_of(result):
     return Gate().objections(result.warnings)
 
 
@@ -292,9 +292,9 @@ def compare(model, seed, effort=1):
     if hunted[name].failed or hunted[name].suspected:
         return "false alarm"
     # A check calls a property vacuous where a hunt warns that it was never judged.
-    expected = strict_warnings(checked)
-    given = strict_warnings(hunted)
-    if checked.strict().ok == bool(given) or len(given) < len(expected):
+    expected = doubts_of(checked)
+    given = doubts_of(hunted)
+    if checked.ok == bool(given) or len(given) < len(expected):
         return f"other warnings: {expected} and {given}"
     return "passed"
 

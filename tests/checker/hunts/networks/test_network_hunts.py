@@ -214,7 +214,8 @@ def test_the_result_says_what_was_not_checked():
 def test_a_run_that_never_rests_is_warned_of_with_its_seed_and_trace():
     model = network_of(Restless, when_quiescent=[is_any])
     result = hunt(model, nodes="4-6", examples=4, steps=300)
-    [warning] = result.warnings
+    warning, unjudged = result.warnings
+    assert unjudged.label == "never-judged:is_any"
     seed = re.search(r"may never stop: \d runs .* is_any .* seed (\d+) \(4 nodes", warning)[1]
     assert result.warning_traces["unfinished_run"].length == confirmation.KEPT_CALM_STEPS
     assert hunt(model, nodes="4-6", seed=int(seed), examples=1, steps=300).unfinished_runs == 1
@@ -255,15 +256,15 @@ def test_a_protocol_may_run_for_ever(keywords):
     assert ("ended at the constraint" in " ".join(result.footer())) == ("constraint" in keywords)
 
 
-def test_an_unchecked_end_fails_a_strict_test(roamcheck):
+def test_an_unchecked_end_fails_a_test(roamcheck):
     model = network_of(Restless, when_quiescent=[is_any])
     limits = {"nodes": 9, "examples": 1, "steps": 300}
     with pytest.warns(api.RoamcheckWarning, match="may never stop"):
-        roamcheck(model, **limits).holds()
+        roamcheck(model, **limits, strict=False).holds()
     failure = pytest.raises(pytest.fail.Exception, match="unfinished-run")
     with pytest.warns(api.RoamcheckWarning), failure:
-        roamcheck(model, **limits, strict=True).holds()
-    roamcheck(network_of(Counter, when_quiescent=[is_any]), **limits, strict=True).holds()
+        roamcheck(model, **limits).holds()
+    roamcheck(network_of(Counter, when_quiescent=[is_any]), **limits).holds()
 
 
 def test_an_impure_handler_is_refused():

@@ -41,14 +41,14 @@ def greeters(graph, how="unpack"):
 
 
 @pytest.mark.parametrize("how", ["unpack", "library", "raise", "assert"])
-def test_an_accident_fails_strict_hunts_and_scopes(how):
+def test_an_accident_fails_hunts_and_scopes(how):
     codes = ["skipped-graph"] if how in ("unpack", "library") else []
     hunted = hunt(greeters, params={"how": how}, **RUNS)
     assert "each run: a connected graph of 2, 4 nodes" in hunted.heading()
     for result in hunted, check(greeters, params={"how": how}, nodes=3, moves=0):
         assert [each.code for each in result.warnings] == codes
         assert all(each.subject.startswith("test_skipped_graphs.py:") for each in result.warnings)
-        assert (result.ok, result.passes_strict) == (True, not codes)
+        assert result.ok == (not codes)
 
 
 def test_pytest_is_told_the_sizes(roamcheck, request):
@@ -70,7 +70,7 @@ def test_a_sweep_and_its_report_keep_the_warning(tmp_path, kind):
     nodes = "3" if kind == "--moves=0" else "2-3"
     sweep = "sweep", "greeters.py", kind, "--nodes", nodes, "--master=none", "--out=swept"
     for words in sweep, ("report", "swept"):
-        done = commands.roamcheck(*words, "--strict", cwd=tmp_path)
+        done = commands.roamcheck(*words, cwd=tmp_path)
         assert done.returncode == 3, done.stderr
         assert "--accept skipped-graph:greeters.py:" in done.stdout + done.stderr
     assert kind == "--moves=0" or "a connected graph of 2 nodes" in done.stdout

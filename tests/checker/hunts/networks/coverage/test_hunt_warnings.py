@@ -7,7 +7,6 @@ import pytest
 
 import roamcheck as api
 from roamcheck import IN_RANGE, Crash, LinkDown, LinkUp, Network, Node, Restart, Walk
-from roamcheck.checker.verdicts.gate import Gate
 from support.commands import roamcheck as command
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
@@ -121,7 +120,7 @@ def hunt(case, **options):
 def test_a_hunt_warns_once_where_a_check_does(case, phrase):
     assert any(phrase in text for text in api.check(model(PAIR, case)).warnings)
     (warning,) = (text for text in hunt(case).warnings if phrase in text)
-    assert Gate().is_serious(warning)
+    assert warning.is_doubt
 
 
 @pytest.mark.parametrize("examples", [1, 15, 40])

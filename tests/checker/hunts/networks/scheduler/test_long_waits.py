@@ -6,7 +6,9 @@ import pytest
 
 import roamcheck
 from roamcheck import IN_RANGE, Inject, Network, Node
+from roamcheck.checker.hunts.networks import pauses
 from roamcheck.checker.hunts.networks.runs import Shortfall
+from roamcheck.checker.hunts.networks.scheduler import limits
 
 DAY = 86_400
 
@@ -86,15 +88,22 @@ def test_an_idle_network_waits_for_days_unless_its_model_sets_a_limit(prop):
 def test_the_first_run_waits_for_a_stated_limit():
     result = hunt(agents, 1, life=DAY, tick=1, limit=3_000)
     assert result.outcome_json()["exercised"]["longest_pause_seconds"] >= 3_000
-    assert result.strict().ok
+    assert result.ok
 
 
-def test_a_limit_that_no_run_can_reach_fails_a_strict_hunt():
+def test_a_limit_that_no_run_can_reach_fails_a_hunt():
     result = hunt(agents, 2, steps=300, life=DAY, tick=1, limit=200)
     assert {*result.warnings} == {Shortfall.EXPIRY, Shortfall.END}
-    assert result.ok
-    assert not result.strict().ok
-    assert hunt(agents, 2, steps=1_600, life=DAY, tick=1, limit=200).strict().ok
+    assert not result.ok
+    assert hunt(agents, 2, steps=1_600, life=DAY, tick=1, limit=200).ok
+
+
+def test_the_default_steps_are_raised_for_a_limit_that_is_nearly_in_reach(monkeypatch):
+    monkeypatch.setattr(limits, "MAX_TIMED_STEPS", 200)
+    monkeypatch.setattr(limits, "MAX_STEPS_PER_NODE", 1)
+    monkeypatch.setattr(pauses, "STEPS_PER_NODE", 1)
+    assert hunt(agents, 4, life=DAY, tick=1, limit=250).ok
+    assert Shortfall.END in hunt(agents, 4, life=DAY, tick=1, limit=5_000).warnings
 
 
 def test_a_stated_limit_counts_even_if_it_equals_the_default():

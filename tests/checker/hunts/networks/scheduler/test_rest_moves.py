@@ -82,7 +82,7 @@ def hasty(graph=PAIR, latency=0):
 @pytest.mark.parametrize("engine", ["tabled", "reference"])
 @pytest.mark.parametrize("latency", [0, 1])
 def test_rest_waits_for_messages_and_other_timers(engine, latency):
-    assert check(gossip(latency=latency), engine=engine).strict().ok
+    assert check(gossip(latency=latency), engine=engine).ok
     assert check(hasty(latency=latency), engine=engine)["informed"].failed
 
 
@@ -120,7 +120,7 @@ def test_sampled_and_simulated_runs_take_the_move():
 @pytest.mark.parametrize("latency", [0, 1])
 def test_a_hunt_passes_only_if_its_runs_rest(latency):
     hunted = partial(hunt, gossip, nodes=2, examples=3, steps=300)
-    assert hunted(params={"latency": latency}).strict().ok
+    assert hunted(params={"latency": latency}).ok
     restless = hunted(params={"latency": latency, "background": "delay"})
     assert (restless.exit_code, restless.restless_runs) == (3, 3)
     assert "3 runs never came to rest after the last move" in " ".join(restless.warnings)

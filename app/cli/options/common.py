@@ -96,9 +96,6 @@ def reject_unused(names: Iterable[str], when: str) -> None:
         report.reject_unused_flag(flag, when)
 
 
-warn_unused = reject_unused  # TRANSITIONAL
-
-
 def reject_options(names: Iterable[str], why: str) -> None:
     """Raise UsageError, with the reason `why`, if the user passed any option in `names`."""
     if flags := given_options(names):

@@ -18,6 +18,7 @@ from roamcheck.programs.searches.deviations.stored import Subtree
 from roamcheck.server.broker.peers import parse_tree
 from roamcheck.server.broker.service import BrokerService
 from support.commands import roamcheck
+from support.reports import report_json
 from support.sources import FOLDERS, source_files
 from support.stored import RESUMABLE, SAMPLES, copy_sample, json_lines, snapshot
 
@@ -55,6 +56,7 @@ FILES = {
     "sweep/9": "62c91952/long/sweep.json",
     "sweep/10": "0.13.0/loss/sweep.json",
     "sweep/11": "0.14.0/sizes/sweep.json",
+    "sweep/12": "one-gate/doubted/sweep.json",
     "outcomes/1": "0.6.0/deviations/jobs/part-dcd90fea-f3ea-4995-a6df-343599f9d4ec.parquet",
     "outcomes/2": "0.7.0/outcomes.parquet",
     "grid/1": "b2185363/grid/grid.json",
@@ -157,23 +159,29 @@ REPORTED = {
     "sweep/9": "Radio.sent still grew after 1,102 in a row",
     "sweep/10": "46.9 (0–99.6) mft-pubsub, 43.8% still stored",
     "sweep/11": "Failing runs by nodes",
+    "sweep/12": "has a doubt in 1 configuration",
 }
 
 
 @pytest.mark.parametrize("version", REPORTED)
 def test_report_shows_the_stored_results(version, tmp_path):
-    assert REPORTED[version] in output_of("report", copy_folder(version, tmp_path), "-v")
+    result = roamcheck("report", copy_folder(version, tmp_path), "-v")
+    assert result.returncode in (0, 1, 3), result.stderr
+    assert REPORTED[version] in " ".join(result.stdout.split())
 
 
 def test_stored_finding_keeps_the_length_of_its_burst(tmp_path):
-    report = json.loads(output_of("report", copy_folder("sweep/9", tmp_path), "--json=-"))
+    report = report_json(copy_folder("sweep/9", tmp_path))
     assert report["causes"][0]["burst"] == {"fails_with": 256, "passes_with": 255}
 
 
-def test_stored_warning_can_be_accepted(tmp_path):
-    report = ("report", copy_folder("sweep/7", tmp_path), "--strict")
+@pytest.mark.parametrize(
+    ("version", "label"), [("sweep/7", "blind-property:blind"), ("sweep/12", "vacuous")]
+)
+def test_stored_warning_can_be_accepted(version, label, tmp_path):
+    report = ("report", copy_folder(version, tmp_path))
     assert roamcheck(*report).returncode == 3
-    assert roamcheck(*report, "--accept=blind-property:blind").returncode == 0
+    assert roamcheck(*report, f"--accept={label}").returncode == 0
 
 
 @pytest.mark.parametrize("version", ["outcomes/1", "outcomes/2"])

@@ -125,7 +125,7 @@ def compare(seed, engine):
     def run(invariant, **options):
         nodes = {name: kind(peer) for name, peer in PEERS.items()}
         network = Network(nodes, None, [Tell(*entry) for entry in INPUTS], always=[invariant])
-        result = check(network, engine=engine, **options)
+        result = check(network, engine=engine, strict=False, **options)
         assert not result.failure, source
         assert not result.disagreements, source
         return result

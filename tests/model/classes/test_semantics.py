@@ -135,7 +135,7 @@ DISTINCT = {
 @pytest.mark.parametrize("name", HOLDING)
 def test_state_behaves_as_in_plain_python(name, tmp_path):
     result = HOLDING[name].check(tmp_path)
-    assert result.ok, result
+    assert result.lenient.ok, result
     # There the property changes its argument.
     assert len(result.warnings) == (name == "mutating getter")
 

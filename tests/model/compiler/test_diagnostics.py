@@ -87,9 +87,9 @@ def test_link_up_handler_on_a_node_that_only_opens_links_is_reported(network, wa
     assert any("a.link_up was never called" in text for text in check(network).warnings) == warns
 
 
-@pytest.mark.parametrize(("keywords", "warns"), [({}, True), ({"early": 0}, False)])
-def test_setting_the_early_timeout_budget_silences_the_timer_warning(keywords, warns):
-    assert bool(check(pair(WAITING, rests=True, **keywords)).warnings) == warns
+@pytest.mark.parametrize("keywords", [{}, {"early": 0}])
+def test_timer_whose_early_timeout_changes_no_verdict_gets_no_warning(keywords):
+    assert not check(pair(WAITING, rests=True, **keywords)).warnings
 
 
 def test_lambda_property_is_shown_with_its_location_and_keeps_its_stored_name(tmp_path):

@@ -63,7 +63,9 @@ def forget(a):
 
 def statuses(network):
     """Return the verdicts, on which the default and the reference engine must agree."""
-    results = [check(network, engine=name, max_states=500) for name in ("tabled", "reference")]
+    results = [
+        check(network, engine=name, max_states=500).lenient for name in ("tabled", "reference")
+    ]
     default, reference = ([result[name].status for name in result] for result in results)
     assert default == reference
     assert results[0].stats.states == results[1].stats.states

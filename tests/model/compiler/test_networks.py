@@ -41,7 +41,7 @@ from support.networks import (
 
 def verdicts(net: Network, **options: Any) -> dict[str, tuple[str, int | None]]:
     """Return each property's verdict type and trace length."""
-    result = check(net, **options)
+    result = check(net, **options).lenient
     assert result.failure is None, result.failure
     summary = {}
     for name, verdict in result.verdicts.items():

@@ -340,7 +340,7 @@ def test_addresses_are_refused_only_if_sharing_changes_the_result(same):
     def distinct(a, b):
         return not same(a, b) or a.is_inside
 
-    check(pair(Entrant, always=[distinct])).assert_holds()
+    check(pair(Entrant, always=[distinct]), strict=False).assert_holds()
     with pytest.raises(ModelError, match="counted depends on whether two equal nodes are one"):
         check(pair(Entrant, always=[counted]))
 
@@ -367,7 +367,9 @@ def test_a_property_that_changes_a_node_still_finds_it_in_the_network(engine):
         a.log.append("seen")
         return [node is a for node in net.nodes.values()] == [True, False]
 
-    check(pair(Replica, always=[is_listed_once]), engine=engine).assert_holds()
+    check(
+        pair(Replica, always=[is_listed_once]), engine=engine, accept="property-state"
+    ).assert_holds()
 
 
 def test_a_parameter_does_not_collect_nodes():

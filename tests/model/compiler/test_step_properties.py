@@ -325,7 +325,7 @@ def test_a_property_that_changes_its_arguments_harms_no_other():
         before.term = after.term = -5
         return True
 
-    result = check(fed(Server(), 1, 2, every_step=[meddles, term_rises]))
+    result = check(fed(Server(), 1, 2, every_step=[meddles, term_rises]), accept="property-state")
     assert result.ok
 
 
@@ -467,7 +467,7 @@ def test_step_property_that_needs_a_second_node_is_a_doubt():
 
 def test_step_property_that_fits_two_nodes_is_checked_on_them_with_a_warning():
     result = check(Network({"a": Server(), "b": Server()}, always=[server_term_grows]))
-    assert result.ok
+    assert result.is_refused
     assert any(warning.endswith("use every_step") for warning in result.warnings)
 
 
@@ -480,4 +480,4 @@ def test_property_of_pairs_still_holds_vacuously_for_one_node():
     def agree(p: Server, q: Server):
         return p.term == q.term
 
-    assert check(Network({"a": Server()}, always=[agree])).ok
+    assert check(Network({"a": Server()}, always=[agree]), accept="vacuous").ok

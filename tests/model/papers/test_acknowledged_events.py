@@ -28,6 +28,7 @@ def scenario(*moves, source="p1", filters=("f1",), **tables):
         "subscribers": {"s1": {"at": "b1", "filters": list(filters)}, "s2": {"at": "b1"}},
         "publishers": {"p1": {"at": "b1"}},
         "events": {e: {"from": source, "attributes": {"f1": 1}} for e in ("e1", "e2")},
+        "accept": "unused-entry:e2",  # some tests publish only e1
         "start": {"subscriptions": "settled"},
         "moves": listed,
         **tables,

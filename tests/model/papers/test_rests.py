@@ -63,7 +63,11 @@ CHEATS = {
         "delivered",
         scenario(CUT, DETACH, MERGE, PUBLISH, ATTACH, subscribers=AT_B1),
     ),
-    "gone": (CLINGING, "no-phantom", scenario(UNSUBSCRIBE, PUBLISH, filters=BOTH)),
+    "gone": (
+        CLINGING,
+        "no-phantom",
+        scenario(UNSUBSCRIBE, PUBLISH, filters=BOTH) | {"accept": "vacuous"},
+    ),
 }
 
 

@@ -4,7 +4,11 @@ from dataclasses import replace
 from unittest.mock import patch
 
 from roamcheck import ALL, check
+from roamcheck.checker.core.unstated import ASSUMPTIONS
 from support.oracle.generator import local_state
+
+# The options for raw verdicts. An assumption whose doubt is accepted by name is not tried.
+ONE_SEARCH = {"strict": False, "accept": [each.code for each in ASSUMPTIONS]}
 
 
 def observe(net):
@@ -35,8 +39,9 @@ def actual(network, **options):
         return True
 
     observers = {"always": [*network.always, reachable], "at_rest": [*network.at_rest, quiescent]}
-    # The second search, for cycles that never rest, would show the observer further states.
+    # A second search would show the observers further states. `ONE_SEARCH` skips those for
+    # unstated assumptions, and the patch skips the one for cycles that never rest.
     with patch("roamcheck.checker.core.networks.livelock.open_to_doubt", return_value=[]):
-        result = check(replace(network, **observers), **options)
+        result = check(replace(network, **observers), **ONE_SEARCH, **options)
     verdicts = {name: result[name].status for name in result}
     return {**verdicts, **seen, "bounded": result["reachable"].bounded}

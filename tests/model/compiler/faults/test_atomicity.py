@@ -101,7 +101,7 @@ def push(**options):
         (broadcast(atomic_handlers=True, crashes=0, may=[Crash("s")]), {ATOMIC}),
         (broadcast(atomic_handlers=True, crashes=0, transport="tcp"), set()),
         (broadcast(relays=True), set()),
-        (push(), {TOGETHER}),
+        (push(late_accepts=False), {TOGETHER}),
         (push(transport="link"), set()),
     ],
 )

@@ -11,6 +11,7 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.memoized.partial_order import attempt
 from roamcheck.checker.engines.reference import explore
 from roamcheck.nodes.learned import Learned
+from support.oracle.comparison import ONE_SEARCH
 from support.oracle.generator import pick
 from support.tables import sample
 
@@ -130,7 +131,8 @@ def final_logs(network, name):
         logs.add(net.nodes[name].log[1:])
         return True
 
-    assert check(replace(network, when_quiescent=[observe]))["observe"].status == "holds"
+    result = check(replace(network, when_quiescent=[observe]), **ONE_SEARCH)
+    assert result["observe"].status == "holds"
     return logs
 
 

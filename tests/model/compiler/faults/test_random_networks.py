@@ -121,7 +121,7 @@ def test_reduction_keeps_the_safety_verdicts(monkeypatch, generate, count):
             continue
         if not graph.states:  # a synchronous receiver defers what `start` sends
             continue
-        result = check(network)
+        result = check(network, strict=False)
         assert {name: result[name].status for name in result} == graph.verdicts(), f"seed {seed}"
         reduced += bool(result.stats.reductions)
     assert reduced >= 5

@@ -324,8 +324,8 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
         "nome =",
         (
             '2: nome = "two-brokers-move": unknown key; did you mean name? keys are format, name,'
-            " title, source, protocol, network, overlay, filters, subscribers, publishers, events,"
-            " start, moves, free, assume, readings, expect"
+            " title, source, protocol, accept, network, overlay, filters, subscribers, publishers,"
+            " events, start, moves, free, assume, readings, expect"
         ),
     ),
     ('name = "two-brokers-move"\n', "", f"name is missing; {NAMES}"),

@@ -26,7 +26,7 @@ WITNESSED = ("violated", "comes-about")  # the verdicts that one execution estab
 
 def statuses(result):
     assert result.failure is None
-    return {name: result[name].status for name in result}
+    return {name: result.lenient[name].status for name in result}
 
 
 @cache

@@ -85,8 +85,8 @@ def cases(family, seeds):
 
 
 def require_agreement(plain, network, expected, **options):
-    result = check(network, **options)
-    without = check(plain, **options | {"engine": "tabled"})
+    result = check(network, **options).lenient
+    without = check(plain, **options | {"engine": "tabled"}).lenient
     trace = result["avoids"].trace
     assert (trace and trace.length) == expected
     assert not result.disagreements

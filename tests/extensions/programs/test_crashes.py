@@ -227,22 +227,26 @@ def test_a_durable_object_that_cannot_be_put_back_is_refused():
         check(election("send", "count", **CUT))
 
 
+MOVE = {"may": [Crash("a")]}
+
+
 @pytest.mark.parametrize(
     ("actions", "options", "expected"),
     sample(
         [
             (
                 "send write",
-                {"crashes": 1},
+                MOVE,
                 r"its disk at test_crashes.py:\d+ .* atomic_handlers=False",
             ),
-            ("send keep", {"crashes": 1}, r"a sends at test_crashes.py:\d+ .* durable self.votes"),
-            ("send count", {"may": [Crash("a")]}, r"self.serials .* crashes=\{'a': 1\} with"),
-            ("write keep send", {"crashes": 1}, None),
-            ("send commit", {"crashes": 1}, "writes to its disk"),
-            ("commit send query", {"crashes": 1}, None),
-            ("send copy", {"crashes": 1}, None),
+            ("send keep", MOVE, r"a sends at test_crashes.py:\d+ .* durable self.votes"),
+            ("send count", MOVE, r"self.serials .* crashes=\{'a': 1\} with"),
+            ("write keep send", MOVE, None),
+            ("send commit", MOVE, "writes to its disk"),
+            ("commit send query", MOVE, None),
+            ("send copy", MOVE, None),
             ("send write", {"crashes": {"b": 1}}, None),
+            ("send write", {"crashes": 1}, None),  # a second search tries that crash
             ("send write", CUT, None),
         ],
         rows=3,
@@ -250,7 +254,7 @@ def test_a_durable_object_that_cannot_be_put_back_is_refused():
 )
 def test_a_warning_names_a_late_save_that_no_crash_precedes(actions, options, expected):
     result = check(election(*actions.split(), always=[lambda b: b.count <= 2], **options))
-    assert result.ok, str(result)
+    assert result.ok == (expected is None), str(result)
     late = [each for each in result.warnings if "save first" in each]
     assert len(late) == (expected is not None)
     assert all(re.search(expected, each) for each in late)

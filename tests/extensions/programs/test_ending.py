@@ -39,8 +39,8 @@ EXITS = "exits_with_main = True"
 )
 def test_what_main_leaves_behind(members, result, warnings, tmp_path):
     checked = OneProgram(LEAVES_WORK, f"subject.result == {result}", "", members).check(tmp_path)
-    assert checked.ok
-    assert len(checked.warnings) == warnings
+    assert checked.lenient.ok
+    assert [each.code for each in checked.warnings] == ["early-exit"] * warnings
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from roamcheck import native
 from roamcheck.checker.core.audit.lockstep import MAX_LENGTH, Claims
 from roamcheck.checker.core.audit.run import DISAGREES, default_budget, lockstep_for, outcome
 from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system import ModelBuilder, System, Uses
 from roamcheck.checker.engines.handover import SLOT_BYTES, STATE_BYTES
 from roamcheck.checker.engines.memoized.resumption import adopt
@@ -43,6 +44,7 @@ from .interval import PRECISION
 from .rates import Loss, format_loss
 from .result import NOTHING_KNOWN, ProbabilityResult, PropertyProbability
 from .search import LossSearch
+from .unstated import with_assumptions_tried
 
 if TYPE_CHECKING:
     from .estimates import Estimates
@@ -72,6 +74,35 @@ def probability_of(
     """Return a result for each of `losses`, all from one search. Raises RoamcheckError."""
     options = options or EngineOptions()
     validate(losses, options)
+
+    def analyse(system: System, options: EngineOptions) -> list[ProbabilityResult]:
+        return analysed(system, losses, options, progress)
+
+    results = analyse(system, options)
+    if not isinstance(system, NetworkSystem) or results[0].stats.interrupted:
+        return results
+    try:
+        return with_assumptions_tried(results, system, options, analyse)
+    except KeyboardInterrupt:
+        return interrupted(results)
+
+
+def asked_warnings(warnings: Sequence[CodedWarning], system: System) -> tuple[CodedWarning, ...]:
+    """Return the warnings, with one for each vacuous property that the user has asked about."""
+    vacuous = {str(each.subject): each for each in warnings if each.code is Code.VACUOUS}
+    unasked = system.unasked({*vacuous})
+    others = (each for each in warnings if each.code is not Code.VACUOUS)
+    return (*others, *(each for name, each in vacuous.items() if name not in unasked))
+
+
+def interrupted(results: Sequence[ProbabilityResult]) -> list[ProbabilityResult]:
+    return [replace(each, stats=replace(each.stats, interrupted=True)) for each in results]
+
+
+def analysed(
+    system: System, losses: Sequence[Loss], options: EngineOptions, progress: Observer | None
+) -> list[ProbabilityResult]:
+    """Search the system as it is, and return a result for each of `losses`."""
     keys = keys_of(losses)
     is_keyed = all(isinstance(loss, Mapping) for loss in losses)
     if keys and not is_keyed:  # build this model only to reject unknown keys
@@ -89,7 +120,7 @@ def probability_of(
     except KeyboardInterrupt:
         if not results:
             raise
-        return [replace(each, stats=replace(each.stats, interrupted=True)) for each in results]
+        return interrupted(results)
     return results
 
 
@@ -137,12 +168,7 @@ class Analysis:
         with gc_disabled():
             run.finish()
         stats = replace(run.stats(), seconds=monotonic() - self.began)
-        warnings = (*run.warnings(),)
-        vacuous = {str(each.subject) for each in warnings if each.code is Code.VACUOUS}
-        unasked = self.builder.system.unasked(vacuous)
-        warnings = tuple(
-            w for w in warnings if w.code is not Code.VACUOUS or w.subject not in unasked
-        )
+        warnings = asked_warnings([*run.warnings()], self.builder.system)
         gate = Gate.of(self.options.strict, self.options.accept)
         return [
             ProbabilityResult(

@@ -126,7 +126,9 @@ class LossGraph:
         tossed = self.step[self.process.edge[self.process.mdp.coin != 0]]
         yield from self.search.coins.idle_rates(distinct(tossed).tolist())
         for prop in properties:
-            if prop.kind is PropertyKind.QUIESCENT and not self.quiescent.any():
+            if prop.vacuity_note and not prop.predicates and not prop.premise:
+                yield vacuity_warning(prop.name, prop.vacuity_note)
+            elif prop.kind is PropertyKind.QUIESCENT and not self.quiescent.any():
                 text = f"{prop.name} was never evaluated: no state is quiescent"
                 yield CodedWarning(Code.NEVER_JUDGED, text, prop.name)
             elif prop.kind is PropertyKind.LEADS_TO:

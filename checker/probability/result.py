@@ -7,8 +7,9 @@ minimum and a maximum over all fair schedulers, and each of these is known withi
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import chain
+from math import inf
 from typing import Any
 
 from roamcheck.checker.core.property_names import PropertyName, property_name
@@ -124,6 +125,8 @@ class ProbabilityResult:
     # By property, the fewest lost messages that allow a violation.
     needed_losses: Mapping[str, int] = field(default_factory=dict)
     gate: Gate = field(default_factory=Gate)
+    # For a doubt about an unstated assumption, the chance of a violation without that assumption.
+    chances: Mapping[CodedWarning, float] = field(default_factory=dict)
 
     def __getitem__(self, key: PropertyName) -> PropertyProbability:
         """Return a property's probabilities, given its name or function. Raises UsageError."""
@@ -142,7 +145,13 @@ class ProbabilityResult:
 
     def exit_code(self, at_most: float | str = 0) -> ExitCode:
         """Return the command's exit code, if `at_most` is the highest acceptable probability."""
-        return self.gate.exit_code(self.compare(at_most), self.doubts)
+        return self.gate.exit_code(self.compare(at_most), self.limited_to(at_most).doubts)
+
+    def limited_to(self, at_most: float | str | None) -> ProbabilityResult:
+        """Return the result without the doubts whose faults keep the chances within `at_most`."""
+        most = as_rate(at_most or 0, "at_most")
+        kept = (each for each in self.warnings if self.chances.get(each, inf) > most)
+        return replace(self, warnings=tuple(kept))
 
     def compare(self, at_most: float | str) -> ExitCode:
         """Return the exit code apart from doubts."""
@@ -156,7 +165,7 @@ class ProbabilityResult:
 
     def passes_strict(self, at_most: float | str = 0) -> bool:
         """Return whether the exit code is 0 with only the doubts accepted that `accept` names."""
-        return self.gate.strictly().exit_code(self.compare(at_most), self.doubts) is ExitCode.HOLDS
+        return replace(self, gate=self.gate.strictly()).exit_code(at_most) is ExitCode.HOLDS
 
     @property
     def doubts(self) -> list[CodedWarning]:
@@ -276,7 +285,7 @@ class ProbabilityTable:
             )
             relation = "perhaps above" if outcome is ExitCode.UNDECIDED else VERDICTS[outcome]
             answer += f", which is {relation} the limit {format_rate(self.at_most)}"
-        warnings = self.first.warnings
+        warnings = [*dict.fromkeys(warning for each in self.results for warning in each.warnings)]
         facts = [
             *assumed,
             *self.footer(),

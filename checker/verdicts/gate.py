@@ -20,7 +20,6 @@ from roamcheck.nodes.warning_labels import UNFINISHED, accepted_label
 
 from .exit_code import ExitCode
 
-NOT_STRICT = "would fail --strict"  # TRANSITIONAL
 OR_ACCEPT = "or accept"  # the label of the row that suggests `--accept`
 # The advice on how to get rid of a warning, by its code. Most other warnings need no entry, because
 # their own text ends with the advice.
@@ -88,7 +87,6 @@ ABOUT_ONE_PROPERTY = {
     Code.EARLY_EXIT,
     Code.COARSE_CLOCK,
 }
-COMMAND_WARNINGS: list[CodedWarning] = []  # TRANSITIONAL
 LEADS_TO = " leads to "  # joins the names of a trigger and its response, which may be goals too
 # `pytest --roamcheck-strict` sets this, to override `strict=False` in every call of a test.
 STRICT_SUITE = Event()
@@ -116,15 +114,11 @@ class Gate:
         require_choice("strict", strict is None or strict, (True, False))
         return cls(accepted_labels(accept), accepts_all=strict is not None and not strict)
 
-    @property
-    def is_strict(self) -> bool:  # TRANSITIONAL
-        return True
-
     def strictly(self) -> Gate:
         """Return the gate that accepts only the doubts that the user has named."""
         return replace(self, accepts_all=False)
 
-    def accepting_all(self, warnings: object = None) -> Gate:  # TRANSITIONAL argument
+    def accepting_all(self) -> Gate:
         return replace(self, accepts_all=True)
 
     def options(self) -> list[str]:

@@ -11,6 +11,8 @@ from typing import NamedTuple
 import pytest
 
 import roamcheck as api
+from roamcheck.checker.support import forks
+from roamcheck.checker.sweeps.comparison import stages
 from roamcheck.checker.verdicts.ending import Word
 from support.commands import roamcheck as command
 from support.endings import closing
@@ -88,7 +90,9 @@ WAYS = {
     "one property does not apply": Way("check", OWED | HOPS, NO_HOPS, UNSUPPORTED),
     "one property does not apply, scope": Way("check", SCOPE | HOPS, NO_HOPS, UNSUPPORTED),
     "one property does not apply, hunt": Way("hunt", HUNT | HOPS, NO_HOPS, UNSUPPORTED),
-    "no event is published": Way("check", scenario("unpublished"), OWED, VACUOUS),
+    "no event is published": Way(
+        "check", scenario("unpublished"), OWED, (*VACUOUS, "unused-entry")
+    ),
     "no one subscribes": Way("check", scenario("unsubscribed"), OWED, VACUOUS),
     "no rest": Way("check", model("restless"), JUDGED),
     "no rest, hunt": Way("hunt", model("restless") | GRAPHS, JUDGED),
@@ -118,19 +122,19 @@ WAYS = {
 }
 # These verbs have no sweep and no marker.
 CHANCES = {"at_most": 0.5}
-COMPARED = {"target": MIGRATING["protocol"], "brokers": 3, "seeds": 4, "scenarios": "owed.toml"}
-REPAIR = {"target": "mft-pubsub-r", "properties": ["well-formed"]}
+COMPARED = {"target": MIGRATING["protocol"], "brokers": 3, "seeds": 10, "scenarios": "owed.toml"}
+PROVED = {"target": "simple-routing", "properties": ["well-formed"]}
 OTHER_WAYS = {
     "no trigger, probability": Way(
         "probability", model("untriggered") | CHANCES, JUDGED, ("vacuous",)
     ),
-    "no event, probability": Way(
-        "probability", scenario("unpublished") | CHANCES, OWED, ("vacuous",)
+    "no one subscribes, probability": Way(
+        "probability", scenario("unsubscribed") | CHANCES, OWED, ("vacuous",)
     ),
-    "no route, proof": Way("prove", model("routeless"), JUDGED, ("no-hop",)),
-    "no proof applies": Way("prove", REPAIR | {"properties": ["no-hop-cycle"]}, REPAIR),
+    "no route, proof": Way("prove", model("routeless") | {"peers": 3}, JUDGED),
+    "no proof applies": Way("prove", PROVED | {"properties": ["arrow"]}, PROVED),
     "one proof does not apply": Way(
-        "prove", REPAIR | {"properties": ["well-formed", "no-hop-cycle"]}, REPAIR
+        "prove", PROVED | {"properties": ["well-formed", "arrow"]}, PROVED
     ),
     "an unused variant, comparison": Way(
         "compare", COMPARED | {"brokers": 1}, COMPARED, ("unused-function",)
@@ -222,19 +226,22 @@ def exit_codes(out, verb, target, **options):
     done = command(*words(verb, target, options | stored))
     assert Word(closing(done.stdout).word).exit_code == done.returncode, done
     if verb == "compare":
-        return {done.returncode, api.compare(target, out=f"{out}.2", **options).exit_code}
+        return {done.returncode, api.compare(target, out=out, resume=True, **options).exit_code}
     if verb == "probability":
         at_most = options.pop("at_most")
         loaded = {name: options.pop(name) for name in ("protocol", "params") if name in options}
         result = api.probability(api.load(target, **loaded), **options)
         return {done.returncode, result.exit_code(at_most)}
-    if target == REPAIR["target"]:
+    if target == PROVED["target"]:
         return {done.returncode}
     return {done.returncode, api.prove(target, **options).exit_code}
 
 
 @pytest.mark.parametrize("name", OTHER_WAYS)
-def test_comparisons_proofs_and_probabilities_have_the_same_gate(name):
+def test_comparisons_proofs_and_probabilities_have_the_same_gate(name, monkeypatch):
+    monkeypatch.setattr(stages, "LEAST_HUNTED", 4)
+    monkeypatch.setattr(stages, "LEAST_MEASURED", 2)
+    monkeypatch.setattr(forks, "unasked_workers", lambda: 1)
     way = OTHER_WAYS[name]
     assert exit_codes("unjudged", way.verb, **way.options) == {3}
     assert exit_codes("control", way.verb, **way.options | way.control) == {0}

@@ -165,7 +165,8 @@ def probability(
         for world in worlds:
             system = load_target(target, {**options, "world": world, "mutant": mutant}, params)
             with reporter.model_output(), report.progress(system.name) as progress:
-                results = Probabilities(probability_of(system, losses, limits, progress))
+                found = probability_of(system, losses, limits, progress)
+            results = Probabilities(each.limited_to(at_most) for each in found)
             print_results(reporter, results, at_most, name_world=len(worlds) > 1)
             if plot is not None:
                 results.plot(plot)
@@ -190,7 +191,7 @@ def print_results(
         reporter.lines.add(result.to_json(at_most))
     system = results[0].system
     where = f"{system.name}: in the {system.world} world" if name_world else system.name
-    for warning in results[0].warnings:
+    for warning in dict.fromkeys(each for result in results for each in result.warnings):
         report.warn(f"warning: {where}: {warning.shown}")
     if not reporter.lines.quiet:
         table = ProbabilityTable(results, at_most)

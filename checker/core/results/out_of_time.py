@@ -90,7 +90,7 @@ def partial_verdict(result: R, limit: TimeLimit) -> R:
     """
     why = f"{limit} was reached before this was confirmed"
     properties = dict(result.properties)
-    for name, prop in result.properties.items():
+    for name, prop in result.lenient.properties.items():
         if isinstance(prop.verdict, Holds | Unreachable):
             properties[name] = prop.doubted(why)
         elif limit.was_swallowed and prop.trace is not None:
@@ -102,4 +102,6 @@ def partial_verdict(result: R, limit: TimeLimit) -> R:
         time_limit=limit.seconds,
     )
     doubt = result.doubt or (why if stats.complete else None)
-    return replace(result, properties=properties, stats=stats, doubt=doubt)
+    # Accepting a doubt must not bring back a verdict that the limit has undone.
+    withdrawn = {n: p for n, p in result.withdrawn.items() if properties[n] is result.properties[n]}
+    return replace(result, properties=properties, withdrawn=withdrawn, stats=stats, doubt=doubt)

@@ -61,6 +61,7 @@ class Router(Node):
     def receive(self, sender, distance):
         if distance + 1 < self.distance:
             self.distance, self.via = distance + 1, sender
+            self.broadcast(self.near, self.distance)
 
 
 @acyclic

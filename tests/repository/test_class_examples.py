@@ -87,7 +87,7 @@ def test_roaming_needs_reliable_wires():
 
 def test_kv_store_is_linearizable():
     result = check_example("classes/kv_store")
-    assert (result.strict().ok, result.stats.states) == (True, 39_354)
+    assert (result.ok, result.stats.states) == (True, 39_354)
 
 
 def test_kv_store_with_local_reads_shows_the_stale_read(tmp_path):

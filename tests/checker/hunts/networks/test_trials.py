@@ -117,6 +117,26 @@ def reconnect(fixed=False, graph=None):
     return Network(nodes, links, moves=moves, eventually_always=[is_known])
 
 
+class End(Node):
+    is_linked = False
+
+    def link_up(self, peer):
+        self.is_linked = True
+
+    def opened(self, peer, instead_of):
+        self.is_linked = True
+
+
+def both_know(a, b):
+    return a.is_linked == b.is_linked
+
+
+def handshake(fixed=False):
+    kind = "when_quiescent" if fixed else "always"
+    nodes = {"a": End(), "b": End()}
+    return Network(nodes, [], moves=[LinkUp("a", "b")], transport="tcp", **{kind: [both_know]})
+
+
 class Shop(Program):
     durable = ("orders",)
 
@@ -182,6 +202,7 @@ PLAIN = [
     (vote, "send-before-save:one_winner", "atomic_handlers", True, False),
     (dial, "dropped-dial:one_session", "connections", 1, 2),
     (reconnect, "transport:is_known", "transport", "link", "tcp"),
+    (handshake, "transport:both_know", "late_accepts", False, True),
 ]
 CASES = [
     *((model, label, keyword, 32) for model, label, keyword, *_ in PLAIN),

@@ -22,12 +22,11 @@ from doc_parts.verdicts import agreement_table, has_heartbeats, shortest_counter
 
 from roamcheck import Trace, check, load  # noqa: E402
 from roamcheck.checker.core.results.replay import Execution, build_trace  # noqa: E402
-from roamcheck.spec.protocols import OVERLAY, PROTOCOLS  # noqa: E402
+from roamcheck.spec.protocols import OVERLAY  # noqa: E402
 from support.figures import FIGURES, OVERLAYS, follow  # noqa: E402
 from support.trace_flaws import flaws  # noqa: E402
 
 TRACES = HERE.parent / "traces"
-REPAIR = "mft-pubsub-r"
 
 
 def counterexamples(protocol: str, prop: str) -> Iterator[Trace]:
@@ -38,11 +37,8 @@ def counterexamples(protocol: str, prop: str) -> Iterator[Trace]:
         is_violated = configuration == [protocol, "printed"] and prop in row["violated"]
         if is_violated and has_heartbeats(scenario) == (protocol == OVERLAY):
             scenarios.append((row["violated"][prop], row["states"], scenario))
-    # The default, `table`, is our own rule, and can drop an event that TR19 §5 stores.
-    has_returns = protocol in PROTOCOLS and PROTOCOLS[protocol].queues and protocol != REPAIR
-    reading = {"return-to": "original"} if has_returns else {}
     for _, _, scenario in sorted(scenarios):
-        system = load(scenario, protocol=protocol, reading=reading)
+        system = load(scenario, protocol=protocol)
         result = check(system, properties=[prop], workers=1)
         if prop in result.traces:
             yield result.traces[prop]

@@ -75,6 +75,10 @@ class NetworkHooks(Hooks):
         """Return each set of `Network` keywords that an earlier release's traces may need."""
         return ()
 
+    def former_defaults(self, release: tuple[int, int]) -> dict[str, Any]:
+        """Return the `Network` keywords that restore the library's defaults of `release`."""
+        return {}
+
     def expects_move(self, function: str) -> bool:
         """Return whether to warn if this function from `Network.may` never makes a move."""
         return True

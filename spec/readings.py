@@ -4,9 +4,9 @@ Each option is called a reading. For example, `queue` says whether an event is q
 routing entry or once per subscriber. A verdict holds only for the chosen readings.
 
 Not every value interprets a paper, so each has a `Kind`. A reading's first value, called "printed",
-is its default. That is the literal text where the papers have one, except for `return-to`.
+is its default. That is the literal text where the papers have one.
 
-The set "amended" is our protocol, not the authors'. It has two fair readings and eight fixes of
+The set "amended" is our protocol, not the authors'. It has one fair reading and eight fixes of
 ours, and contradicts Figure 4 of the 2019 report (TR19).
 
 A reading with a single value only documents an interpretation, and no code depends on it.
@@ -51,7 +51,7 @@ class Reading:
 
     @property
     def printed(self) -> str:
-        """The default value. It is not always the literal text; `kind` tells."""
+        """The default value. If the papers give no rule, it is our choice; `kind` tells."""
         return self.values[0]
 
     def kind(self, value: str) -> Kind:
@@ -173,11 +173,10 @@ READINGS: tuple[Reading, ...] = (
     Reading(
         "return-to",
         "TR19 §5",
-        "is an undelivered PUB kept for the subscribers now routed through that interface, or for"
-        " its original targets?",
-        ("table", "original"),
-        amended="original",
-        kinds=(Kind.CHOICE, Kind.LITERAL),  # §5 stores every event; `table` can drop one
+        "is an undelivered PUB kept for its original targets, or for the subscribers now routed"
+        " through that interface?",
+        ("original", "table"),
+        kinds=(Kind.LITERAL, Kind.CHOICE),  # §5 stores every event; `table` can drop one
     ),
     Reading(
         "on-return",
@@ -379,7 +378,7 @@ class Readings:
     children: str = "all-but-old"
     announce: str = "routed"
     split_horizon: str = "off"
-    return_to: str = "table"
+    return_to: str = "original"
     on_return: str = "queue"
     reroot: str = "every-changed-hop"
     mig_argument: str = "b"

@@ -42,7 +42,7 @@ def no_drop(judge, net):
 
 def published(name, **readings):
     """Return the row of a paper's protocol. It stores every returned event, as TR19 §5 says."""
-    return row(pubsub.bundled(name, return_to="original", when_quiescent=[no_drop], **readings))
+    return row(pubsub.bundled(name, when_quiescent=[no_drop], **readings))
 
 
 like_jedi = row(jedi.jedi)

@@ -6,7 +6,7 @@ tells it which nodes may hold the event, and how many hops each is from the subs
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import cached_property
 from math import inf
 
@@ -16,13 +16,9 @@ from roamcheck.checker.counterexamples.traces.fates import DELIVERED
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
 from roamcheck.checker.hooks import NetworkHooks
-from roamcheck.checker.support.output import HandlerOutput
-from roamcheck.checker.verdicts.ending import Clue
 
 from .environment import World
 from .reconnect import ATTRIBUTES
-
-RETURN_TO = 'return-to=table; return_to="original" follows TR19 §5'
 
 
 class EventInvestigation(Investigation):
@@ -42,28 +38,6 @@ class EventInvestigation(Investigation):
 
     def is_bookkeeping(self, path: Path) -> bool:
         return path[0].removeprefix(".") in ATTRIBUTES
-
-    @cached_property
-    def returns_by_table(self) -> dict[tuple[int, str], str]:
-        """What our default `return-to=table` does to cause the violation, by (step, node)."""
-        # Only the papers' brokers have a `family`. Other protocols need not load the papers.
-        if self.subject is None or not hasattr(type(self.node(self.keepers()[0], 0)), "family"):
-            return {}
-        from .returned import changed_copies
-
-        with HandlerOutput().diverted(runs_own_handlers=True):  # steps run again
-            found = [*changed_copies(self, self.subject)]
-        return {(k, b): f"{text}. That is our modelling choice {RETURN_TO}" for k, b, text in found}
-
-    @cached_property
-    def known_drops(self) -> dict[tuple[int, str], str]:
-        return self.returns_by_table if self.subject and self.subject.is_missing else {}
-
-    def leading_clues(self) -> Iterator[Clue]:
-        if (
-            self.subject and not self.subject.is_missing
-        ):  # a drop is already among the event's fates
-            yield from (Clue("fate", k, text) for (k, _), text in self.returns_by_table.items())
 
     def overtaking(self) -> TrackedMessage | None:
         """Return the message with which a later event first gets ahead of the subject.

@@ -116,6 +116,17 @@ class PubSubNetwork(ComparableNetwork, GuardHooks, NetworkHooks):
             yield {"nodes": {**nodes, JUDGE: judge(tuple(c.name for c in clients), wanted)}}
 
     @override
+    def former_defaults(self, release: tuple[int, int]) -> dict[str, Any]:
+        """Return `nodes` with return-to=table, the papers' brokers' default up to release 0.15."""
+        # Only the papers' nodes have a `family`. Other protocols need not load the papers.
+        [nodes] = self.initial_nodes()
+        if release > (0, 15) or not any(hasattr(kind_of(n), "family") for n in nodes.values()):
+            return {}
+        from .papers import with_returns_by_table
+
+        return {"nodes": with_returns_by_table(nodes)}
+
+    @override
     def expects_move(self, function: str) -> bool:
         return self.initial_world().moves > 0 or function in ("attach", "publish")
 

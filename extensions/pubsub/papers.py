@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
+from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from roamcheck.model.network import kind_of
 from roamcheck.nodes.errors import ModelError
 from roamcheck.spec import state
 from roamcheck.spec.messages import BrokerId, EventId, FilterId, Pub, PublisherId, SubscriberId
@@ -98,6 +100,21 @@ def classes_of(
         family = shared
 
     return BundledBroker, BundledSubscriber
+
+
+def with_returns_by_table(nodes: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the blueprints with return-to=table as the default of each bundled broker."""
+
+    @cache
+    def changed(kind: type[PaperBroker]) -> Any:
+        protocol, values = kind.family.choice
+        # States hold the names of classes, so the subclass must have those of its base.
+        names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
+        by_table = family_of(protocol, {"return-to": "table", **values})
+        return type(kind.__name__, (kind,), {**names, "family": by_table})
+
+    brokers = {name: n for name, n in nodes.items() if issubclass(kind_of(n), PaperBroker)}
+    return {**nodes, **{name: changed(n.kind)(*n.args, **n.kwargs) for name, n in brokers.items()}}
 
 
 def is_hashable(value: object) -> bool:

@@ -119,8 +119,6 @@ def story(trace: Trace) -> list[str]:
     paragraphs = [moves_paragraph(trace)]
     if wrong := misdelivery(trace):
         paragraphs.append(f"{wrong.sentence} {wrong.detail}".rstrip())
-        case = EventInvestigation(trace, Subject(wrong.subscriber, wrong.event, wrong.is_missing))
-        paragraphs += (f"In step {clue.step}, {clue.text}." for clue in case.leading_clues())
     return [*filter(None, paragraphs)]
 
 

@@ -30,7 +30,7 @@ from roamcheck.nodes.snapshot import unpack
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .clues import RETURN_TO, EventInvestigation
+from .clues import EventInvestigation
 from .environment import StayingWorld
 from .nodes import JUDGE, Broker, Direct, line_of
 from .reconnect import ATTRIBUTES
@@ -316,12 +316,6 @@ class StoryPresenter(NodePresenter):
             wrong.subscriber, wrong.event, wrong.is_missing, wrong.overtaker
         )
         return EventInvestigation(trace, subject)
-
-    @override
-    def modelling_choice(self, trace: Trace) -> str | None:
-        with self.imports():
-            depends = misdelivery(trace) and self.investigation(trace).returns_by_table
-        return RETURN_TO if depends else None
 
     @override
     def explain(self, trace: Trace) -> str:

@@ -6,8 +6,8 @@ the message as undelivered". Two options fill in the details: `readings.return_t
 subscribers for whom the event is kept, and `readings.on_return` chooses between queueing and
 rerouting. The protocols of 2016 have no queues and lose the event.
 
-The default, return-to = table, is our modelling choice. If a route has changed since the event was
-sent, it can drop an event that the report stores. Rerouting is our fix, and in no paper.
+The defaults follow that sentence. With return-to = table, a change of route can drop an event that
+the report stores. That rule and rerouting are ours, and in no paper.
 """
 
 from __future__ import annotations
@@ -38,7 +38,8 @@ def concerned(i: Broker, y: Interface, m: Pub | Rep, rules: Rules) -> tuple[Subs
     """Return the sorted, distinct subscribers that an undelivered message was meant for."""
     if isinstance(m, Rep):
         return (m.subscriber,)
-    # Use the recipients recorded in the PUB, since routes may have changed since it was sent.
-    if rules.readings.return_to == "original":
+    # Use the recipients recorded in the PUB, since routes may have changed since it was sent. A
+    # user's own `Pub(e)` records none, and would be dropped if the routes did not decide.
+    if rules.readings.return_to == "original" and m.sent_for:
         return m.sent_for
     return tuple(sorted({s for f, hop, s in i.routing if hop == y and rules.matches(f, m.event)}))

@@ -11,7 +11,7 @@ Move(id, do, x, y, after, quiescent) ==
 ThreeBrokers(protocol, hopTest, publisherAt, moves) ==
   [protocol    |-> protocol,
    readings    |-> [queue |-> "per-entry", hop_test |-> hopTest, children |-> "all-but-old",
-                    return_to |-> "table", reroot |-> "every-changed-hop"],
+                    return_to |-> "original", reroot |-> "every-changed-hop"],
    names       |-> <<"b1", "b2", "b3", "f1", "p1", "s1">>,
    brokers     |-> {"b1", "b2", "b3"},
    parent      |-> [b1 |-> "none", b2 |-> "b1", b3 |-> "b1"],

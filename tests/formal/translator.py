@@ -16,7 +16,7 @@ READINGS = {
     "queue": ("per-entry", "per-subscriber"),
     "hop-test": ("message", "listed"),
     "children": ("all-but-old", "neither-old-nor-new"),
-    "return-to": ("table", "original"),
+    "return-to": ("original", "table"),
     "reroot": ("every-changed-hop", "joiner-only"),
 }
 BUDGETS = {

@@ -70,7 +70,7 @@ def test_one_move_at_a_time_is_safe(protocol, kinds, layout, data):
 FAILURES = {
     "a client moves and returns": ("wrong route", ["move_client", "deliver"], HASTY),
     "a client moves, then a broker": ("wrong route", ["move_client", "migrate"], CALM),
-    "a broker moves under an event": ("lost event", ["migrate", "publish", "deliver"], HASTY),
+    "a broker moves under an event": ("stranded event", ["migrate", "publish", "deliver"], HASTY),
     "the radio drops an event": ("lost event", ["publish", "deliver", "lose"], HASTY),
     "a tree is cut and merged": ("stranded event", ["partition", "publish"], CALM),
     "two filters match": ("duplicate", ["change_filter", "move_client", "publish"], CALM),
@@ -81,7 +81,6 @@ FAIR = (
     ("queue", "per-subscriber"),
     ("children", "neither-old-nor-new"),
     ("reroot", "joiner-only"),
-    ("return-to", "original"),
 )
 FAVOURABLE = Path(__file__).parents[2] / "examples" / "variants" / "favourable.py"
 AS_PRINTED = "pseudocode as printed; try examples/variants/favourable.py"
@@ -90,7 +89,7 @@ STATUS = {
     "a client moves and returns": (AS_PRINTED, {"wrong route"}),
     "a client moves, then a broker": (AS_PRINTED, {"wrong route"}),
     "a broker moves under an event": (
-        "our default return-to=table drops the event; the paper's rule leaves it stored",
+        "the paper stores a returned event; our fix is on-return=reroute",
         {"stranded event"},
     ),
     "the radio drops an event": ("silent loss is outside the papers' claims", {"lost event"}),

@@ -114,11 +114,11 @@ def test_event_in_flight_during_reattachment_violates_the_no_replay_property(
 
 def test_publishers_broker_lists_all_matching_subscribers_in_the_event() -> None:
     _, sends = alg1.on_pub(B, "p1", Pub("e1"), SINGLE_MATCHING)
-    assert sends == (("b2", Pub("e1", matched=("s1",))),)
+    assert sends == (("b2", Pub("e1", ("s1",), matched=("s1",))),)
 
 
 def test_downstream_brokers_route_by_the_subscriber_list_in_the_event() -> None:
-    m: Any = Pub("e1", matched=("s2",))
+    m: Any = Pub("e1", ("s2",), matched=("s2",))
     assert alg1.on_pub(B, "b3", m, SINGLE_MATCHING).sends == (("s2", m),)
     assert alg1.on_pub(B, "b3", m, RULES).sends != (("s2", m),)
 

@@ -323,8 +323,7 @@ def returned_event_outcomes(readings: Readings) -> Any:
     reactions = []
     for up in ("b3", ""):
         for m in (Rep("e1", "s1"), Pub("e1", ("s1",))):
-            chosen = readings.with_values({"return-to": "original"})
-            reaction = returns.on_return(broker(up=up, R="f1 b3 s1"), "b2", m, rules(chosen))
+            reaction = returns.on_return(broker(up=up, R="f1 b3 s1"), "b2", m, rules(readings))
             reactions.append((reaction.broker.queues, sends(reaction)))
     return reactions
 
@@ -489,8 +488,8 @@ CASES: dict[str, list[tuple[Callable[[Readings], Any], dict[str, Any]]]] = {
         (
             queues_after_returned_pub,
             {
-                "table": (("s2", ("e1",)), ("s3", ("e1",))),
                 "original": (("s1", ("e1",)), ("s4", ("e1",))),
+                "table": (("s2", ("e1",)), ("s3", ("e1",))),
             },
         ),
         (

@@ -34,7 +34,7 @@ old-set: parent, dead-hop•
 children: all-but-old, neither-old-nor-new, live
 announce: routed, known
 split-horizon: off, on•
-return-to: table, original•
+return-to: original, table
 on-return: queue, reroute•
 reroot: every-changed-hop, joiner-only
 mig-argument: b
@@ -69,7 +69,7 @@ def test_amended_preset_differs_from_the_published_one_only_as_documented() -> N
         for value in values
         if value.endswith("•")
     }
-    assert len(marked) == 10
+    assert len(marked) == 9
     assert NAMED_SETS["amended"] == AMENDED
     assert AMENDED.as_dict() == {**PRINTED.as_dict(), **marked}
 
@@ -112,6 +112,12 @@ def test_each_value_has_one_kind_and_no_default_is_a_fix() -> None:
         assert reading.kind(reading.printed) not in (Kind.FIX, Kind.FEATURE), reading.name
 
 
-def test_amended_has_two_readings_of_the_papers_and_eight_fixes() -> None:
+def test_the_default_is_literal_wherever_a_value_is() -> None:
+    for reading in READINGS:
+        if Kind.LITERAL in map(reading.kind, reading.values):
+            assert reading.kind(reading.printed) is Kind.LITERAL, reading.name
+
+
+def test_amended_has_one_reading_of_the_papers_and_eight_fixes() -> None:
     kinds = Counter(r.kind(r.amended) for r in READINGS if r.amended and not r.only)
-    assert kinds == {Kind.LITERAL: 1, Kind.FAIR: 1, Kind.FIX: 8}
+    assert kinds == {Kind.FAIR: 1, Kind.FIX: 8}

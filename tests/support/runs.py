@@ -18,6 +18,7 @@ FORK = [["b1", "b2"], ["b1", "b3"]]
 S1_AT_B3 = {"s1": {"at": "b3", "filters": ["f1"]}}
 P1_AT_B1 = {"p1": {"at": "b1"}}
 E1, E2 = Pub("e1"), Pub("e2")
+FOR_S1 = Pub("e1", ("s1",)), Pub("e2", ("s1",))  # as a broker forwards them
 
 
 class Run:

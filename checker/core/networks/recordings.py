@@ -20,6 +20,7 @@ from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
 from roamcheck.model.network import ALL, PROGRAM_SETTINGS, Network
+from roamcheck.model.support.format_versions import parse_release
 from roamcheck.model.support.formats import NETWORK_TRACE_3
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
@@ -58,7 +59,7 @@ def load_network_recording(
     if recording.is_unconfirmed:  # it records no state to match
         return variants[0], recording
     matching = (v for v in variants if v.with_model(partial(starts_in, recording)))
-    system = next(matching, variants[0])
+    system = with_former_defaults(next(matching, variants[0]), recording)
     if places := recording.inputs.get("excluded_failures"):
         system = with_needed_exclusions(system, tuple(places), recording)
     return system, recording
@@ -106,6 +107,29 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
     return system.with_learned(system.runtime.as_stored(learned))
 
 
+def with_former_defaults(
+    system: NetworkSystem, recording: network_reader.NetworkRecording
+) -> NetworkSystem:
+    """Return the system with the defaults of the trace's release, if the trace replays with them.
+
+    A trace does not store the defaults of the library that built its network.
+    """
+    release = parse_release(recording.inputs.get("version"))
+    if keywords := NetworkHooks.of(system.network).former_defaults(release):
+        former = system.assuming(**keywords)
+        if replayed_text(former, recording) is not None:
+            return former
+    return system
+
+
+def replayed_text(system: NetworkSystem, recording: Recording) -> str | None:
+    """Return the trace as replayed in `system`, or None if it does not replay there."""
+    try:
+        return str(replay_recording(system, recording))
+    except ReplayMismatch:
+        return None
+
+
 def with_needed_exclusions(
     system: NetworkSystem, places: tuple[str, ...], recording: Recording
 ) -> NetworkSystem:
@@ -115,16 +139,9 @@ def with_needed_exclusions(
     affect a replay, since an exception in `start` or across a synchronous link hides the step's
     other outcomes. The system is unchanged if the pruned replay fails, or prints the same trace.
     """
-
-    def replayed_text(variant: NetworkSystem) -> str | None:
-        """Return the trace as replayed in `variant`, or None if it does not replay there."""
-        try:
-            return str(replay_recording(variant, recording))
-        except ReplayMismatch:
-            return None
-
     excluding = replace(system, excluded_failures=places)
-    return system if replayed_text(excluding) in (None, replayed_text(system)) else excluding
+    pruned = replayed_text(excluding, recording)
+    return system if pruned in (None, replayed_text(system, recording)) else excluding
 
 
 def system_for_network_trace(

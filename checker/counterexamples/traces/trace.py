@@ -828,10 +828,6 @@ class Presenter(ABC):
         """Return the lines of the user's code that a violation without a traceback concerns."""
         return []
 
-    def modelling_choice(self, trace: Trace) -> str | None:
-        """Name the modelling choice of ours on which a counterexample depends, if there is one."""
-        return None
-
     def clues(self, trace: Trace) -> tuple[Clue, ...]:
         """Return up to three facts on how a counterexample's violation came about."""
         return ()

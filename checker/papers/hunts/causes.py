@@ -97,8 +97,9 @@ def amendments(system: ScenarioSystem) -> dict[str, str]:
     config = system.config
     if config.protocol == REPAIRED or config.variant is not None or system.mutant is not None:
         return {}
-    # In the journal paper, `flush` never returns. The technical report corrects it.
-    names = {reading.name for reading in READINGS if reading.amended} | {"flush"}
+    # In the journal paper, `flush` never returns. The technical report corrects it. The default
+    # of `return-to` likewise corrects our `table`, if the user has chosen that.
+    names = {reading.name for reading in READINGS if reading.amended} | {"flush", "return-to"}
     return {
         name: AMENDED.value(name)
         for name, value in config.reading_values().items()

@@ -55,6 +55,7 @@ from roamcheck.spec.messages import (
 from roamcheck.spec.properties import DeclaredNames
 from roamcheck.spec.protocols import PROTOCOLS, Protocol
 from roamcheck.spec.readings import Readings
+from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.state import Broker, Subscriber
 
 from .symbolic import Lazy, Oracle
@@ -554,8 +555,10 @@ class Universe:
     def _recipient_lists(self) -> tuple[tuple[SubscriberId, ...], ...]:
         """Return the possible lists of subscribers for whom a publication was sent (`sent_for`).
 
-        The list is always empty unless the reading `return_to` is "original".
+        Only a published protocol with queues fills the list in, and only if return-to = original.
         """
+        if not self.protocol.queues or issubclass(self.protocol.broker, ArrowBroker):
+            return ((),)
         is_original = self.layout.rules.readings.return_to == "original"
         return ((S1,), (S1, S2), ()) if is_original else ((),)
 

@@ -45,8 +45,8 @@ def report_stray(
     """
     to, m = send
     follows_route = any(hop == to for _, hop, _ in i.routing)
-    # A publication (PUB) that comes back names no subscriber. So the broker can queue it only if it
-    # has a route to `to`, or its own handler for returned PUBs.
+    # A publication (PUB) that comes back may name no subscriber. So the broker is sure to queue it
+    # only if it has a route to `to`, or its own handler for returned PUBs.
     is_understood = type(m) is not Pub or Pub in protocol.returns or follows_route
     if protocol.queues and protocol.carries_event(m) and is_understood:
         return

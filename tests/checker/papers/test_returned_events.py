@@ -1,27 +1,23 @@
-"""An event that only our default return-to=table drops is not blamed on the papers."""
+"""By default, a published protocol stores a returned event, as TR19 §5 says."""
 
 import pytest
 
-from roamcheck import check, hunt, load, replay, variant
-from roamcheck.checker.papers.presenter.clues import ScenarioInvestigation
+from roamcheck import check, hunt, replay, variant
 from roamcheck.checker.papers.presenter.labels import changes_sentence
-from roamcheck.checker.papers.presenter.trace import config_of
-from roamcheck.model.interface import state_after
-from roamcheck.spec.algorithms import returns
+from roamcheck.spec.algorithms import alg1_mobile_clients as alg1
+from roamcheck.spec.messages import Pub
 from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
+from support.commands import roamcheck
+from support.stored import SAMPLES
 
-ADVICE = "`--reading return-to=original`"
 MOVE = "broker-migration-publish"
+TABLE = {"return-to": "table"}
 
 
-def text_of(result):
-    return " ".join(str(result).split())
-
-
-def undelivered(scenario, **options):
-    result = check(load(scenario, **options), properties=["delivered"])
-    assert result["delivered"].status == "violated"
-    return result
+def is_stranded(scenario, **options):
+    result = check(scenario, properties=["no-stranded-event"], **options)
+    return result["no-stranded-event"].status == "violated"
 
 
 @pytest.mark.parametrize(
@@ -34,61 +30,43 @@ def undelivered(scenario, **options):
         ("broker-moves-under-shared-filter", "modular", {}),
     ],
 )
-def test_the_advice_replaces_the_code_and_makes_the_same_run_store_the_event(
-    scenario, protocol, reading
-):
-    result = undelivered(scenario, protocol=protocol, reading=reading)
-    assert ADVICE in text_of(result)
-    assert "returns.py" not in text_of(result)
-
-    trace = result["delivered"].trace
-    case = ScenarioInvestigation(trace, config_of(trace))
-    ((number, broker),) = case.known_drops
-    advised = load(scenario, protocol=protocol, reading=reading | {"return-to": "original"})
-    model = advised.config.model()
-    names = [(step.action, step.arguments) for step in model.steps]
-    steps = [names.index((each.step.action, each.step.arguments)) for each in trace.steps[:number]]
-    after = state_after(model, 0, steps)[model.layout.index(broker)]
-    subscriber, event, *_ = case.subject
-    assert event in after.queue(subscriber)
-    assert event not in case.node(broker, number).queue(subscriber)
+def test_an_event_that_the_table_drops_stays_stored(scenario, protocol, reading):
+    assert is_stranded(scenario, protocol=protocol, reading=reading)
+    assert not is_stranded(scenario, protocol=protocol, reading=reading | TABLE)
 
 
-def drop(i, y, m, rules):
-    returns.concerned(i, y, m, rules)
-    return Reaction(i)
+def sends_plain_pubs(i, z, m, rules):
+    i, sends = alg1.on_pub(i, z, m, rules)
+    return Reaction(i, tuple(Send(to, Pub(m.event)) for to, _ in sends))
 
 
-@pytest.mark.parametrize(
-    ("scenario", "options"),
-    [
-        pytest.param(MOVE, {"reading": {"return-to": "original"}}, id="advice already taken"),
-        pytest.param("client-then-broker", {"world": "ideal"}, id="a wrong route drops it"),
-        pytest.param("loss-detected", {}, id="it comes back and is stored"),
-        pytest.param(MOVE, {"protocol": "modular-2016"}, id="no queues"),
-        pytest.param(
-            MOVE,
-            {"protocol": variant("mft-pubsub", replace={returns.on_return: drop})},
-            id="the user's code drops it",
-        ),
-    ],
-)
-def test_no_advice_for_another_cause(scenario, options):
-    assert ADVICE not in text_of(undelivered(scenario, **options))
+def test_a_variant_that_lists_no_recipients_does_not_lose_what_comes_back():
+    def status(**options):
+        plain = variant("mft-pubsub", replace={alg1.on_pub: sends_plain_pubs})
+        options |= {"protocol": plain, "world": "ideal", "properties": ["delivered"]}
+        return check("client-migration-publish", **options)["delivered"].status
+
+    assert (status(), status(assumptions={"in-flight": "lost"})) == ("holds", "violated")
 
 
-def test_a_replay_gives_the_advice(tmp_path):
+def test_a_trace_keeps_its_reading(tmp_path):
     path = tmp_path / "trace.jsonl"
-    undelivered(MOVE)["delivered"].trace.save(path)
-    assert ADVICE in text_of(replay(path))
+    check(MOVE, reading=TABLE, properties=["delivered"])["delivered"].trace.save(path)
+    assert replay(path).system.config.readings.return_to == "table"
 
 
-def test_a_hunt_gives_the_advice():
-    result = hunt(protocol="phoenix", brokers=3, examples=20, properties=["delivered"])
-    # The hunt's own search for a cause is an independent witness of which findings need the advice.
-    needs = ["return-to" in dict(finding.cause.readings) for finding in result.findings]
-    assert [ADVICE in text_of(finding.trace) for finding in result.findings] == needs
-    assert {*needs} == {True, False}
+@pytest.mark.parametrize("folder", ["0.5.0/hunt", "c5a61bd/sweep"])
+def test_the_report_on_an_old_sweep_names_its_default(folder):
+    text = " ".join(roamcheck("report", SAMPLES / folder).stdout.split())
+    assert "except for return-to=table" in text
+
+
+@pytest.mark.parametrize("reading", [{}, TABLE])
+def test_a_hunt_blames_the_table_only_if_it_was_chosen(reading):
+    options = {"brokers": 3, "examples": 20, "properties": ["delivered"]}
+    findings = hunt(protocol="phoenix", reading=reading, **options).findings
+    assert findings
+    assert any("return-to" in dict(each.cause.readings) for each in findings) == bool(reading)
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from roamcheck.spec.messages import Filters, Mig, Rep, Sub, Uns
 from roamcheck.spec.protocols import PROTOCOLS
 from support.footprints import enabled, walk
 from support.ideal_world import ideal_config
-from support.runs import E1, E2, S1_AT_B3, Run, merging, without_rests
+from support.runs import E1, E2, FOR_S1, S1_AT_B3, Run, merging, without_rests
 from support.tables import sample
 
 # ---- the start -----------------------------------------------------------------------------------
@@ -248,9 +248,9 @@ def radio(**assume: Any) -> Run:
 
 def test_silent_loss_drops_a_channels_first_message_and_spends_the_loss_budget():
     run = radio(radio="silent").do("publish p1 e2", "deliver p1 b1")
-    assert run["b1→b2"] == (E1, E2)
+    assert run["b1→b2"] == FOR_S1
     run.do("lose b1 b2")
-    assert (run["b1→b2"], run["b1"].queues) == ((E2,), ())
+    assert (run["b1→b2"], run["b1"].queues) == (FOR_S1[1:], ())
     assert (run.refused("lose b1 b2"), run.offered("lose")) == (
         "free losses remain",
         [],
@@ -261,7 +261,7 @@ def test_detected_loss_returns_the_message_to_its_sender():
     run = radio(radio="detected").do("lose b1 b2")
     assert (run["b1→b2"], run["b1"].queue("s1")) == ((), ("e1",))
     run = radio(radio="detected", bounce="later").do("lose b1 b2")
-    assert (run["returned b1→b2"], run["b1"].queues) == ((E1,), ())
+    assert (run["returned b1→b2"], run["b1"].queues) == (FOR_S1[:1], ())
     assert run.do("return b2 b1")["b1"].queue("s1") == ("e1",)
 
 
@@ -462,7 +462,7 @@ def test_action_awaiting_quiescence_waits_for_messages_returns_and_rerooting():
     )
     run.do("publish p1 e1", "deliver p1 b1", "deliver b1 b2", "deliver b2 b3", "detach s1")
     assert (run.in_flight(), run.refused("attach s1")) == (
-        {"returned b3→s1": (E1,)},
+        {"returned b3→s1": FOR_S1[:1]},
         "the network is quiescent",
     )
     run.do("return s1 b3", "attach s1")

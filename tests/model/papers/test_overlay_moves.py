@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck.spec.messages import Bmig, BmigModular, Filters, Mig, Pub, Rep, Stamped, Sub
 from roamcheck.spec.protocols import ALGORITHMS
-from support.runs import CHAIN, E1, E2, FAR, FORK, TWO, Run, merging
+from support.runs import CHAIN, FAR, FOR_S1, FORK, TWO, Run, merging
 
 # ---- disconnects: detach, link-down --------------------------------------------------------------
 
@@ -31,8 +31,8 @@ def full_channel(**options: Any) -> Run:
     )
     run.do("subscribe s1")
     slot = run.model.layout.index("b3→s1")
-    assert run.state[slot] == (E1, E2)
-    run.state = (*run.state[:slot], (E1, Filters(()), E2), *run.state[slot + 1 :])
+    assert run.state[slot] == FOR_S1
+    run.state = (*run.state[:slot], (FOR_S1[0], Filters(()), FOR_S1[1]), *run.state[slot + 1 :])
     return run
 
 
@@ -51,10 +51,10 @@ def test_detach_drops_all_messages_if_so_configured_or_the_protocol_has_no_queue
 
 def test_deferred_undelivered_messages_return_one_per_step_in_order():
     run = full_channel(assume={"bounce": "later"}).do("detach s1")
-    assert run.in_flight() == {"returned b3→s1": (E1, E2)}
+    assert run.in_flight() == {"returned b3→s1": FOR_S1}
     assert (run["b3"].queue("s1"), run.quiescent) == ((), False)
     run.do("return s1 b3")
-    assert (run["b3"].queue("s1"), run.in_flight()) == (("e1",), {"returned b3→s1": (E2,)})
+    assert (run["b3"].queue("s1"), run.in_flight()) == (("e1",), {"returned b3→s1": FOR_S1[1:]})
     run.do("return s1 b3")
     assert (run["b3"].queue("s1"), run.quiescent) == (("e1", "e2"), True)
 
@@ -116,7 +116,10 @@ def test_link_failure_returns_nothing_if_messages_in_flight_are_assumed_lost():
 
 def test_deferred_undelivered_messages_return_to_each_link_end_separately():
     run = crossing(assume={"bounce": "later"}).do("link-down b1–b2")
-    assert (run["returned b1→b2"], run["returned b2→b1"]) == ((Pub("e4"),), (Rep("e3", "s2"),))
+    assert (run["returned b1→b2"], run["returned b2→b1"]) == (
+        (Pub("e4", ("s1",)),),
+        (Rep("e3", "s2"),),
+    )
     assert sorted(run.offered("return")) == ["return b1 b2", "return b2 b1"]
     run.do("return b1 b2")
     assert (run["b1"].queues, run["b2"].queues) == ((), (("s2", ("e3",)),))
@@ -212,9 +215,9 @@ def test_deferred_undelivered_messages_return_after_the_broker_migration():
     calls: list[Any] = []
     run = crossing_migrant(assume={"bounce": "later"}, algorithms=spied(calls)).do("migrate b3 b2")
     assert [call for call, _ in calls] == ["b3 migrates from b1 to b2"]
-    assert (run["returned b3→b1"], run["returned b1→b3"]) == ((E1,), (Rep("e3", "s3"),))
+    assert (run["returned b3→b1"], run["returned b1→b3"]) == (FOR_S1[:1], (Rep("e3", "s3"),))
     run.do("return b1 b3")
-    assert run["b3"].queues == ()  # reading return-to = table: no entry leads through b1 any more
+    assert run["b3"].queues == (("s1", ("e1",)),)  # although no entry leads through b1 any more
     run = crossing_migrant(assume={"bounce": "later"}, readings="amended").do(
         "migrate b3 b2", "return b1 b3"
     )
@@ -453,9 +456,9 @@ def test_crashing_broker_does_not_reroute_over_its_failing_links():
 def test_undelivered_messages_of_a_crash_return_in_later_steps_if_deferred():
     run = crashing("durable", assume={"bounce": "later"}).do("crash b2")
     assert run.in_flight() == {
-        "returned b1→b2": (E2,),
-        "returned b2→b3": (E1,),
-        "returned b2→s2": (E1,),
+        "returned b1→b2": (Pub("e2", ("s1", "s2")),),
+        "returned b2→b3": (Pub("e1", ("s1",)),),
+        "returned b2→s2": (Pub("e1", ("s2",)),),
     }
     assert (run["b1"].queues, run["b2"].queues) == ((), ())
 

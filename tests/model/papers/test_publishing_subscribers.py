@@ -29,7 +29,7 @@ def test_event_is_sent_and_owed_to_every_matching_subscriber_but_its_publisher()
     node = BrokerNode(state, family("phoenix", {"e1": frozenset({"f1"})}, clients))
     notes = [Note("s2", Owed("e1"))]
     notes += [Note("s1", Published("e1", None)), Note("s2", Published("e1", "b1"))]
-    assert node.receive("s1", Pub("e1"))[1] == [*notes, ("s2", Pub("e1"))]
+    assert node.receive("s1", Pub("e1"))[1] == [*notes, ("s2", Pub("e1", ("s2",)))]
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)

@@ -69,15 +69,15 @@ def test_1_sub_and_uns_change_one_entry_and_are_flooded(table, f, s, data):
 @given(TABLES, E, st.sampled_from(["p1", "b2"]))
 def test_1_an_event_takes_each_matching_link_once_or_is_queued(table, e, z):
     """l.11–21. It is queued once per matching filter, which is the cause of a duplicate."""
-    after, hops = table, set()
+    after, hops = table, {}
     for s, row in table.items():
         copies = len(MATCHING[e] & {*row.filters}) if row.hop != z else 0
         if row.hop not in UP:
             after = changed(after, s, queue=row.queue + (e,) * copies)
         elif copies:
-            hops.add(row.hop)
+            hops[row.hop] = (*hops.get(row.hop, ()), s)
     reaction = alg1.on_pub(broker(table), z, m.Pub(e), PRINTED)
-    assert_reaction(reaction, broker(after), [(hop, m.Pub(e)) for hop in hops])
+    assert_reaction(reaction, broker(after), [(hop, m.Pub(e, hops[hop])) for hop in hops])
 
 
 @law

@@ -51,10 +51,10 @@ def queued(table, e, subscribers):
 @law
 @given(TABLES, E, GROUPS, st.booleans())
 def test_an_event_can_be_queued_once_name_its_targets_and_be_matched_once(table, e, listed, once):
-    chosen = rules(queue="per-subscriber", return_to="original")
+    chosen = rules(queue="per-subscriber")
     named = listed or matched(table, e) if once else ()
     if once:
-        chosen = rules(matching="first-broker", return_to="original")
+        chosen = rules(matching="first-broker")
     targets = [s for s in named or matched(table, e) if table[s].hop not in ("b2", None)]
     sends = [
         (y, m.Pub(e, tuple(s for s in targets if table[s].hop == y), named))
@@ -139,15 +139,20 @@ def test_the_journals_replay_never_ends_on_a_dead_link(table):
 
 
 @law
-@given(TABLES, E, S, GROUPS)
+@given(TABLES, E, S, GROUPS.filter(bool))
 def test_an_undelivered_event_is_stored_or_rerouted(table, e, s, meant_for):
     """§5: "if an error occurs, the broker will store the message as undelivered"."""
     i = broker(table)
     behind_b9 = [each for each in matched(table, e) if table[each].hop == "b9"]
-    for message, stored in [(m.Pub(e), behind_b9), (m.Rep(e, s), [s]), (m.Fmig(), [])]:
+    for message, stored in [
+        (m.Pub(e, meant_for), meant_for),
+        (m.Pub(e), behind_b9),
+        (m.Rep(e, s), [s]),
+        (m.Fmig(), []),
+    ]:
         reaction = returns.on_return(i, "b9", message, rules())
         assert_reaction(reaction, broker(queued(table, e, stored)))
-    amended = rules(return_to="original", on_return="reroute")
+    amended = rules(on_return="reroute")
     after = queued(table, e, [each for each in meant_for if table[each].hop not in UP])
     sends = [(table[each].hop, m.Rep(e, each)) for each in meant_for if table[each].hop in UP]
     assert_reaction(returns.on_return(i, "b9", m.Pub(e, meant_for), amended), broker(after), sends)

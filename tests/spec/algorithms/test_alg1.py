@@ -220,9 +220,9 @@ def test_broker_forwards_or_queues_a_published_event(
 ) -> None:
     """Pseudocode lines 11–21."""
     i = replace(B, routing=entries(table), queues=waiting(**queues))
-    assert_reaction(
-        alg1.on_pub, i, z, Pub(e), {"queues": waiting(**after)}, [(y, Pub(e)) for y in to]
-    )
+    matching = [entry for entry in i.routing if RULES.matches(entry.filter, e)]
+    sends = [(y, Pub(e, tuple(sorted({s for _, hop, s in matching if hop == y})))) for y in to]
+    assert_reaction(alg1.on_pub, i, z, Pub(e), {"queues": waiting(**after)}, sends)
 
 
 FROM_B2, HOME = Mig("s1", "b9"), Mig("s1", "b1")

@@ -64,7 +64,7 @@ def returned(
     [
         pytest.param(
             Pub("e1", ("s2",)),
-            {"s1": ("e1",)},
+            {"s2": ("e1",)},
             [("b3", Rep("e1", "s2"))],
             id="PUB whose target differs from the table",
         ),
@@ -76,7 +76,7 @@ def returned(
         ),
         pytest.param(
             Pub("e2", ("s1", "s2")),
-            {"s3": ("e2",)},
+            {"s1": ("e2",), "s2": ("e2",)},
             [{"s1": ("e2",)}, ("b3", Rep("e2", "s2"))],
             id="PUB for two subscribers",
         ),
@@ -122,8 +122,14 @@ def test_undelivered_event_is_lost_in_protocols_without_queues(m, readings):
     assert on_return(B, "b2", m, Rules(readings, MATCHING)) != (B, ())
 
 
-def test_protocol_as_published_loses_an_undelivered_event_after_a_route_change():
-    assert returned(Pub("e1"), PRINTED, B.rerouted("s1", "b3")) == ({}, ())
+def test_only_the_table_loses_an_undelivered_event_after_a_route_change():
+    m, i = Pub("e1", ("s1",)), B.rerouted("s1", "b3")
+    assert returned(m, PRINTED, i) == ({"s1": ("e1",)}, ())
+    assert returned(m, PRINTED.with_values({"return-to": "table"}), i) == ({}, ())
+
+
+def test_a_pub_that_lists_no_recipient_is_kept_for_those_routed_over_the_link():
+    assert returned(Pub("e1"), PRINTED) == ({"s1": ("e1",)}, ())
 
 
 def test_amended_protocol_reroutes_an_undelivered_event_per_subscriber():

@@ -29,7 +29,7 @@ def abandoned_broker(**reading):
     node = BrokerNode(state, phoenix(**reading))
     for t, event in enumerate(("e1", "e2"), 1):
         node, sends = node.receive("b2", Pub(event))
-        assert [*sends] == [("s1", Pub(event, timestamp=t))]
+        assert [*sends] == [("s1", Pub(event, ("s1",), timestamp=t))]
     return node.link_down("s1")[0]
 
 
@@ -55,7 +55,7 @@ def test_resuming_subscriber_gets_no_event_before_it_states_its_timestamp():
 
 def test_timestamps_keep_increasing_at_the_next_broker():
     node, _ = abandoned_broker().link_up("s1").receive("s1", Mig("s1", "b2", since=7))
-    assert [*node.receive("b2", Pub("e3"))[1]] == [("s1", Pub("e3", timestamp=8))]
+    assert [*node.receive("b2", Pub("e3"))[1]] == [("s1", Pub("e3", ("s1",), timestamp=8))]
 
 
 def test_broker_ignores_a_failed_delivery_to_a_subscriber():

@@ -15,6 +15,7 @@ from roamcheck.checker.papers.presenter.labels import IN_FLIGHT, NOTICES
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import ITEM
 from roamcheck.model.worlds import WORLDS
+from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import REPAIRED
 
 MAX_NAMED = 3
@@ -73,12 +74,24 @@ def parse_old_heading(lines: Iterable[str], default: str) -> Iterator[Fact]:
                 yield Fact(label, phrase.strip())
 
 
+def has_returns_by_table(entry: Mapping[str, Any]) -> bool:
+    """Return whether the configuration ran a published protocol with return-to=table.
+
+    That was the default up to release 0.15, so the options of an old sweep do not name it.
+    """
+    is_table = dict(entry.get("reading_values") or ()).get("return-to") == "table"
+    base = PROTOCOLS.get(entry.get("protocol", "").partition("+")[0])
+    return is_table and base is not None and base.queues
+
+
 def assumptions(entry: Mapping[str, Any], readings: Mapping[str, str]) -> Iterator[str]:
     """Yield a configuration's stored settings as the phrases that the `check` command prints."""
     preset = READINGS.get(entry["readings"], "as printed")
     code = f"the pseudocode {preset}"
     if entry["readings"] not in READINGS and entry.get("protocol", "").startswith(REPAIRED):
         code = "the default readings"  # the repaired protocol is in no paper
+    elif has_returns_by_table(entry):
+        readings = {**readings, "return-to": "table"}
     changed = ", ".join(f"{name}={value}" for name, value in readings.items())
     yield f"{code}{changed and f', except for {changed}'}"
     world = entry["world"]  # either a preset's name, or a text that lists its overrides

@@ -153,6 +153,10 @@ def is_in_use(socket: Any, *_: object) -> bool:
     return False
 
 
+def is_standard_stream(stream: object) -> bool:
+    return stream is sys.stdout or stream is sys.stderr
+
+
 def names_a_file(database: Any) -> bool:
     return not re.match(IN_MEMORY, os.fsdecode(database))
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import ast
 import builtins
 import logging
-import sys
 import time
 from collections.abc import Callable, Iterable
 from datetime import datetime, timedelta
@@ -24,6 +23,7 @@ from roamcheck.nodes.analysis.set_usage import LOG_METHODS, called_name
 from roamcheck.nodes.analysis.syntax_trees import Def, Function, parse_functions
 
 from .external import is_only_printed, is_printer, lookup
+from .outside import is_standard_stream
 from .reachability import Scan
 
 # Functions and methods that compute a value from their operands, and keep none of them.
@@ -212,10 +212,7 @@ class OutputFlow:
         streams = [keyword.value for keyword in call.keywords if keyword.arg == "file"]
         if isinstance(call.func, ast.Attribute):
             streams.append(call.func.value)
-        return all(
-            any(lookup(node, self.scope) is stream for stream in (sys.stdout, sys.stderr))
-            for node in streams
-        )
+        return all(is_standard_stream(lookup(node, self.scope)) for node in streams)
 
     def is_formatting(self, call: ast.Call) -> bool:
         """Return whether `call` is of a function or method that only computes from its operands."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import field
 from typing import TYPE_CHECKING
 
@@ -36,6 +36,8 @@ class BuildableNetwork(System):
     has_drawn_graph: bool = field(default=False, kw_only=True)
     # Warnings about the arguments of the function that built the network.
     param_warnings: tuple[CodedWarning, ...] = field(default=(), kw_only=True)
+    # The keywords that a second search has changed, although the user has not written them.
+    tried: Mapping[str, object] = field(default_factory=dict, kw_only=True)
     # Calls the network's function again. It is set only if that function calls `counter`, since the
     # plain ints from the first call cannot be recognized as counters.
     remake: Callable[[], Network] | None = field(default=None, kw_only=True, compare=False)

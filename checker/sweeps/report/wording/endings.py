@@ -28,7 +28,7 @@ from roamcheck.checker.sweeps.schema import SETTINGS
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
-from roamcheck.checker.verdicts.gate import UNFINISHED
+from roamcheck.nodes.warning_labels import UNFINISHED
 
 from .limits import assumptions, merged, some_of, stored_facts
 from .overview import scenario_noun

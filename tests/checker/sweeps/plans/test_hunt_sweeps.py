@@ -57,7 +57,9 @@ def with_brokers(*options):
 
 
 def hunt(out, *options):
-    result = roamcheck(*HUNT, f"--seeds={SEEDS}", "--out", out, "--json=-", *with_brokers(*options))
+    if not any(str(each).startswith("--seeds") for each in options):
+        options = (f"--seeds={SEEDS}", *options)
+    result = roamcheck(*HUNT, "--out", out, "--json=-", *with_brokers(*options))
     assert result.stdout, result.stderr
     return json.loads(result.stdout)
 
@@ -133,10 +135,10 @@ def test_interrupted_hunt_has_the_findings_of_its_finished_stages(tmp_path, monk
     assert (tmp_path / record["hunts"][0]["findings"][0]["trace"]).exists()
 
 
-def test_axes_combine_and_a_hunt_without_failures_is_undecided(tmp_path):
+def test_axes_combine_and_a_hunt_without_failures_passes(tmp_path):
     radios = ("--radio=reliable", "--radio=silent:1", "--reading=acknowledged-links=on")
     record = hunt(tmp_path, "--seeds=2", "--protocol=mft-pubsub-r", *radios)
-    assert record["exit_code"] == 3
+    assert record["exit_code"] == 0
     assert {entry["label"]: entry["outcomes"] for entry in record["hunts"]} == {
         "mft-pubsub-r radio=reliable": {"undecided": 2},
         "mft-pubsub-r radio=silent:1": {"undecided": 2},

@@ -32,8 +32,8 @@ class ForwardReport:
     unfired_timer: int  # microseconds of the longest timer that never ended in the natural run
     warnings: tuple[CodedWarning, ...]
     caveats: Mapping[str, CodedWarning]  # Each caveat has the same key on every network.
-    # For each warning that no next hop was found: whether a next hop was seen after all.
-    hops: Mapping[CodedWarning, bool]
+    # For each warning that something never happens, such as a next hop, whether a run refutes it.
+    claims: Mapping[CodedWarning, bool]
 
 
 class ForwardRuns(Protocol):

@@ -18,7 +18,7 @@ from functools import cached_property, lru_cache
 from inspect import (
     CO_GENERATOR,
     getattr_static,
-    iscoroutinefunction,
+    isasyncgenfunction,
     isgeneratorfunction,
 )
 from types import CellType, CodeType, FunctionType, GeneratorType, MemberDescriptorType, ModuleType
@@ -411,8 +411,8 @@ def discarded_results(kind: type) -> Iterator[LintProblem]:
                 yield LintProblem(
                     advice, None if is_error else Code.DISCARDED_RESULT, subject=prefix
                 )
-            elif iscoroutinefunction(method) or isgeneratorfunction(method):
-                text = f"{prefix} calls {called}, a generator or `async def`, whose body never runs"
+            elif isgeneratorfunction(method) or isasyncgenfunction(method):
+                text = f"{prefix} calls {called}, a generator, whose body never runs"
                 yield LintProblem(text, Code.DISCARDED_RESULT, subject=prefix)
             elif is_frozen and (tree := syntax_tree(method)) and returned_values(tree):
                 yield LintProblem(advice, Code.DISCARDED_RESULT, subject=prefix)

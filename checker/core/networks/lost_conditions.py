@@ -4,6 +4,7 @@
     assert node.is_consistent            # so is a method that is not called
     return small(a) and small(b)         # so is the text with which `small` reports a violation
     node.count <= 1                      # the result is dropped
+    verify_each(node)                    # so is a generator, with the assertions in it
 
 Such a property reads the state and returns a valid result, so only its source shows the mistake.
 """
@@ -13,13 +14,14 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 from dis import get_instructions
-from inspect import getattr_static, unwrap
+from inspect import CO_ASYNC_GENERATOR, CO_GENERATOR, getattr_static
 from types import FunctionType
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.predicates.properties import (
     PropertyFunction,
     nodes_of_class,
+    own_code,
     required_parameters,
 )
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
@@ -33,10 +35,9 @@ def lost_conditions(compiler: NetworkCompiler, func: PropertyFunction) -> Iterat
     reached = Mentions(func, reads_large_libraries=False).code
     own = [(code, names) for code, names in reached if origin_of(names) is Origin.USER]
     functions, _ = parse_functions(own)
-    entry = getattr(unwrap(getattr(func, "func", func)), "__code__", None)
     for function in functions:
         found = [*mistakes(function, functions)]
-        if function.code is entry:
+        if function.code is own_code(func):
             found += uncalled_methods(compiler, func, function)
         for place, problem in found:
             yield f"at {location(function.code, place.lineno)}, {problem}"
@@ -50,8 +51,16 @@ def mistakes(function: Function, helpers: list[Function]) -> Iterator[tuple[ast.
         values = returned_values(trees[0]) if len(trees) == 1 else []
         return [option for value in values for option in alternatives(value)]
 
+    def is_generator(call: ast.Call) -> bool:
+        """Return whether every helper with the called name is a generator."""
+        name = ast.unparse(call.func).rpartition(".")[2]
+        flags = [helper.code.co_flags for helper in helpers if helper.code.co_name == name]
+        return bool(flags) and all(each & (CO_GENERATOR | CO_ASYNC_GENERATOR) for each in flags)
+
     for part in ast.walk(function.tree):
         match part:
+            case ast.Expr(value=ast.Call() as call) if is_generator(call):
+                yield call, "a generator is dropped, so its body never runs; iterate over it"
             case ast.Assert(test=ast.Tuple(elts=[_, *_])):
                 yield part.test, "the assertion is a tuple, which is true; remove the parentheses"
             case ast.Expr(value=value) if is_condition(value) or (

@@ -48,12 +48,14 @@ class RunReview:
             )
             warnings[text] = CodedWarning(Code.NEVER_RESTS, text)
         warnings |= {each.name: each.warning for each in run.doubts if not each.warning.subject}
-        hops = [*run.hops.items()] if isinstance(run, SearchedRun) else []
-        hops += run.exercise.hops.items() if run.exercise else ()
+        claims = [*run.claims.items()] if isinstance(run, SearchedRun) else []
+        claims += run.exercise.hops.items() if run.exercise else ()
         facts = RunFacts(
-            # Do not warn of missing next hops after a failure: routes may have had no time to form.
-            shortfalls=sorted({each for each, has_hop in hops if not (has_hop or run.failures)}),
-            refuted=sorted({str(each) for each, has_hop in hops if has_hop}),
+            # A failure ends a run early, so routes may have had no time to form.
+            shortfalls=sorted(
+                {each for each, is_false in claims if not (is_false or run.failures)}
+            ),
+            refuted=sorted({str(each) for each, is_false in claims if is_false}),
             warnings=warnings,
             # A doubt about one property is left out if all properties are violated anyway.
             observed=[each.warning for each in run.doubts if each.warning.subject],

@@ -20,7 +20,7 @@ from random import Random
 from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.networks.warnings import hop_claims
+from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.checker.explorer.monitor import INVARIANTS
@@ -89,7 +89,8 @@ class SearchedRun(HuntRun):
     is_natural: bool = False
     unfired_timer: int = 0
     caveats: Mapping[str, CodedWarning] = field(default_factory=dict)
-    hops: Mapping[CodedWarning, bool] = field(default_factory=dict)
+    # For each warning that something never happens, such as a next hop, whether the run refutes it.
+    claims: Mapping[CodedWarning, bool] = field(default_factory=dict)
 
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"confirm": None}  # `confirm` holds the user's code
@@ -121,7 +122,7 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> 
         is_natural=report.is_natural,
         unfired_timer=report.unfired_timer,
         caveats=report.caveats,
-        hops=report.hops,
+        claims=report.claims,
     )
 
 
@@ -157,6 +158,9 @@ def sampled_run(
     ordered = sorted(filter(None, failures), key=lambda failure: failure.is_suspected)
     called = result.model.properties if result.model and result.stats.transitions else ()
     judged = frozenset(p.name for p in called if p.kind in INVARIANTS and not p.vacuity_note)
+    claims = hop_claims(system.network, builder.guards.texts, judged)
+    if builder.compiler is not None:
+        claims[IDLE] = not is_idle(builder.compiler, has_steps=bool(result.stats.transitions))
     return SearchedRun(
         graph=graph,
         origin=origin,
@@ -166,7 +170,7 @@ def sampled_run(
         transitions=result.stats.transitions,
         reached=frozenset(name for name in result if isinstance(result[name].verdict, Reachable)),
         judged=judged,
-        hops=hop_claims(system.network, builder.guards.texts, judged),
+        claims=claims,
     )
 
 

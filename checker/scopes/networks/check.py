@@ -42,7 +42,10 @@ from .search import UNBOUNDED_TIMERS, GraphScopeResult, GraphScopeSearch
 from .system import GraphScope, GraphScopesSystem
 
 # Warnings that something never happened. It may still happen on another graph.
-UNEXERCISED = (Code.UNUSED_MOVE, Code.UNREACHED_MOVE, Code.NEVER_RESTS, Code.VACUOUS, Code.NO_HOP)
+UNEXERCISED = (
+    *(Code.UNUSED_MOVE, Code.UNREACHED_MOVE, Code.NEVER_RESTS),
+    *(Code.VACUOUS, Code.NO_HOP, Code.IDLE_NETWORK),
+)
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)

@@ -24,7 +24,10 @@ STORED_NOUNS = (
 def stated_phrases(record: Mapping[str, Any]) -> list[str] | None:
     """Return the assumptions listed in a result's JSON `record`, or None if they are unknown."""
     faults = record.get("fault_model")
-    return faults and [*faults, *record.get("program_assumptions", ())]
+    phrases = [*record.get("program_assumptions", ())]
+    if record.get("properties") == {}:
+        phrases.append("no property, so it was checked only for exceptions")
+    return faults and [*faults, *phrases]
 
 
 def given_readings(asked: Mapping[str, Any]) -> dict[str, str]:

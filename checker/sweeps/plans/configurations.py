@@ -211,8 +211,8 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
     def is_refuted(warning: CodedWarning) -> bool:
         if warning.code is Code.VACUOUS:
             return any(warning.subject in each.tested for each in closed)
-        is_refutable = warning.code in (Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP)
-        return is_refutable and any(warning not in e.notices for e in closed)
+        refutable = Code.UNUSED_MOVE, Code.UNUSED_FUNCTION, Code.NO_HOP, Code.IDLE_NETWORK
+        return warning.code in refutable and any(warning not in e.notices for e in closed)
 
     for scope in scopes:
         scope.refute(is_refuted)

@@ -20,7 +20,7 @@ from typing import Any
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.networks.warnings import hop_claims
+from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_lone_program
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.unstated import ATOMIC_HANDLERS
@@ -250,6 +250,7 @@ class ProgramHunt:
         self.builder.verify()  # the deferred guards may add warnings
         caveats = dict(self.caveats(model, natural, last))
         warnings = self.builder.review().warnings(model, None)
+        network = self.builder.system.network
         return ForwardReport(
             steps=self.steps,
             failures=failures,
@@ -262,7 +263,8 @@ class ProgramHunt:
             unfired_timer=unfired_timer(natural),
             warnings=tuple(each for each in warnings if each not in caveats.values()),
             caveats=caveats,
-            hops=hop_claims(self.builder.system.network, self.builder.guards.texts, judged),
+            claims=hop_claims(network, self.builder.guards.texts, judged)
+            | {IDLE: bool(self.steps) or is_lone_program(network)},
         )
 
     def judges(self, prop: Property, execution: ImprovisedExecution) -> bool:

@@ -22,6 +22,7 @@ from roamcheck.checker.core.networks.warnings import (
     NEVER_RENEWED,
     dropped_dial_warning,
     hop_claims,
+    is_idle,
     unrequested_failures,
 )
 from roamcheck.checker.graphs.topology import Topology
@@ -141,16 +142,15 @@ def relapse_warning(name: str) -> CodedWarning:
 def activity_claims(
     running: RunningNetwork, run: FastRun, topology: Topology | None
 ) -> Iterator[Claim]:
-    """Yield claims for two warnings: no step happens, and the largest component gets no message.
+    """Yield claims for two warnings: nothing happens, and the largest component gets no message.
 
     The second matters if a given graph is disconnected: a protocol whose root is isolated does next
     to nothing.
     """
     layout = running.layout
     receivers = {name for name, event in layout.handler_calls.counts if event == "receive"}
-    # Synchronous deliveries also refute "no step happens". So does being cut short by a constraint,
-    # which has its own warning.
-    yield Shortfall.NO_STEP, bool(run.length or receivers) or not run.is_complete
+    # A run that a constraint has cut short has its own warning.
+    yield Shortfall.NO_STEP, not (run.is_complete and is_idle(layout, has_steps=bool(run.length)))
     if topology is not None and 1 < len(group := topology.largest_group) < len(topology.graph):
         is_left_out = group.isdisjoint(layout.nodes)  # the model omits this component
         yield Shortfall.SILENT_GROUP, is_left_out or not group.isdisjoint(receivers)

@@ -98,6 +98,7 @@ def measure(scenario: str, *options: str) -> dict[str, Any]:
             "roamcheck",
             "check",
             scenario,
+            "--reading=return-to=table",  # as in the checkers that confirmed COUNTS
             "--tell",
             "none",
             "--json",

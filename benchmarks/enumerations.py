@@ -3,7 +3,7 @@
     python benchmarks/enumerations.py [--workers N]      about one CPU hour
     python benchmarks/enumerations.py --of READINGS=FILE…  from `check --enumerate --json`
 
-At least one move is a broker migration.
+At least one move is a broker migration. The printed readings run with return-to=table.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ def run_enumeration(readings: str, workers: int) -> Path:
         "ideal",
         "--readings",
         readings,
+        *(["--reading", "return-to=table"] if readings == "printed" else []),
         "--workers",
         str(workers),
         "--json",

@@ -1,8 +1,8 @@
 """Summarize the output of `roamcheck evaluate` for the findings.
 
-    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --out small.d
+    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --reading return-to=table --out small.d
     roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --protocols mft-pubsub,mft-pubsub-r \\
-        --set publisher_acks=1 --set replay_acks=1 --out small-acks.d
+        --set publisher_acks=1 --set replay_acks=1 --reading return-to=table --out small-acks.d
     python benchmarks/evaluation.py small.d small-acks.d [DIR…]
 
 docs/appendix/findings.md lists the other configurations, seeds and speeds that were run.

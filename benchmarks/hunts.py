@@ -100,7 +100,7 @@ HARD = {
 }
 # The published protocol's known bugs, in bundled scenarios.
 EASY = {
-    name: Hunt(name, violated, {"world": "ideal"})
+    name: Hunt(name, violated, {"world": "ideal", "reading": {"return-to": "table"}})
     for name, violated in {
         "hunt-far-move": "no-routing-loop",
         "hunt-child-above-parent": "no-routing-loop",

@@ -2,6 +2,9 @@
 
 from dataclasses import dataclass
 
+# spin/mft.pml has this rule for returned events. The other scenarios are measured with it too.
+BY_TABLE = "--reading return-to=table"
+
 
 @dataclass(frozen=True)
 class Twin:
@@ -135,21 +138,25 @@ CASES: dict[str, Case | Sampling] = {
         Twin("ring.pml", states=238),
         max_reduced_states=238,
     ),
-    "scenario-small": Case("child-above-parent", "", 167, options="--world real", exit_code=1),
-    "scenario": Case("peers-e", "", 2_723_367, exit_code=1, max_reduced_states=151_353),
+    "scenario-small": Case(
+        "child-above-parent", "", 167, options=f"{BY_TABLE} --world real", exit_code=1
+    ),
+    "scenario": Case(
+        "peers-e", "", 2_723_367, options=BY_TABLE, exit_code=1, max_reduced_states=151_353
+    ),
     "scenario-unreduced": Case(
         "peers-e",
         "",
         2_723_367,
         Twin("mft.pml", gcc_flags="-DSAFETY -DNOREDUCE", is_slow=True),
-        options="--no-reduction",
+        options=f"{BY_TABLE} --no-reduction",
         exit_code=1,
     ),
     "drop-c": Case(  # a filter changes, so each move records whether it ends a rest
         "benchmarks/models/drop-c.toml",
         "",
         9_905_450,
-        options="--world ideal",
+        options=f"{BY_TABLE} --world ideal",
         exit_code=1,
         max_reduced_states=428_713,
     ),

@@ -4,7 +4,7 @@
 
 mft.pml supports `mft-pubsub` under the printed readings, stationary clients with instant links, one
 filter per subscriber, publications at any time, and brokers that lose their parent link and then
-migrate. Any other scenario is rejected.
+migrate. Any other scenario is rejected. Whatever the scenario says, mft.pml has return-to=table.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ def unmet_requirements(scenario: Scenario) -> Iterator[str]:
     changed = [
         name
         for name, value in config.readings.as_dict().items()
-        if value != PRINTED.as_dict()[name]
+        if value != PRINTED.as_dict()[name] and name != "return-to"
     ]
     if config.protocol != "mft-pubsub":
         yield f"the protocol is mft-pubsub, not {config.protocol}"

@@ -1,4 +1,4 @@
-/* MFT-PubSub under the printed readings (TR19 Algorithms 1-2, 5-7), for the scenarios that generate.py can express.
+/* MFT-PubSub under the printed readings but return-to=table (TR19 Algorithms 1-2, 5-7), for the scenarios that generate.py can express.
  * It serves only as a speed benchmark, and omits Algorithm 4.  The formal specification is in spec/formal/.
  * It is the transition system of `mft-pubsub` there: one step is one d_step, that is one transition of Spin, and everything
  * that is no part of a state is hidden.  SUB, UNS and MIG are left out, since nobody sends them in these scenarios, and so

@@ -24,8 +24,8 @@ from roamcheck.spec.rules import Reaction, broadcast
 
 
 def with_fair_readings(rules):
-    """Queue an event once per subscriber, and list in a PUB the subscribers that it is sent for."""
-    readings = replace(rules.readings, queue="per-subscriber", return_to="original")
+    """Queue an event once per subscriber."""
+    readings = replace(rules.readings, queue="per-subscriber")
     return replace(rules, readings=readings)
 
 

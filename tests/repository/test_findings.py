@@ -92,7 +92,7 @@ SINGLE_FIXES = [
     {name: value} for name, reading in APPLICABLE.items() for value in values_of(reading, Kind.FIX)
 ]
 INSTANT_CLIENTS = {"assumptions": {"client-links": "instant"}}
-# Each changes one of our modelling choices. The fair mixtures already replace `return-to=table`.
+# Each changes one of our modelling choices.
 OTHER_CHOICES = [
     *(
         {name: value}
@@ -204,7 +204,7 @@ def test_the_page_on_the_prose_agrees_with_the_kinds_of_the_readings():
 
     supported, unsupported = map(kinds_in, PROSE.split("We found no support"))
     assert supported.pop("on-return") == Kind.FIX  # as its row says
-    assert set(supported.values()) == {Kind.LITERAL, Kind.FAIR}
+    assert set(supported.values()) == {Kind.FAIR}
     assert set(unsupported.values()) == {Kind.FIX}
 
 

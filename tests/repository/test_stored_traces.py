@@ -51,15 +51,9 @@ def test_a_counterexample_shows_its_name_and_has_only_the_flaws_that_the_readme_
     assert flaws_of(replay(path)) == listed
 
 
-@pytest.mark.parametrize(
-    ("scenario", "prop", "expected"),
-    [
-        ("broker-migration-publish", "delivered", {"our rule for returns"}),
-        ("overlap-queue", "no-duplicate", {"literal text"}),
-    ],
-)
-def test_the_flaws_that_no_stored_trace_has_are_detected(scenario, prop, expected):
-    assert flaws_of(check(scenario, properties=[prop]).traces[prop]) == expected
+def test_the_flaw_that_no_stored_trace_has_is_detected():
+    trace = check("overlap-queue", properties=["no-duplicate"]).traces["no-duplicate"]
+    assert flaws_of(trace) == {"literal text"}
 
 
 def test_stored_traces_cover_each_paper_figure_and_each_violation():

@@ -495,8 +495,8 @@ CASES: dict[str, list[tuple[Callable[[Readings], Any], dict[str, Any]]]] = {
         (
             forwarded_pubs,
             {
-                "table": [("b2", Pub("e1")), ("b3", Pub("e1"))],
                 "original": [("b2", Pub("e1", ("s1", "s2"))), ("b3", Pub("e1", ("s3",)))],
+                "table": [("b2", Pub("e1")), ("b3", Pub("e1"))],
             },
         ),
     ],

@@ -33,7 +33,6 @@ def flaws(trace):
     is_about_delivery = trace.property in ("delivered", "eventual-delivery")
     subscriber = values.get("subscriber")
     return {
-        "our rule for returns": "return" in actions and header["readings"]["return-to"] == "table",
         "lossy radio": header["assumptions"]["radio"] != "reliable",
         "crash": "crash" in actions,
         "unknown subscriber": is_about_delivery

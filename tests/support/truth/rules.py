@@ -544,11 +544,6 @@ def quoted_clue(p, k, clue):
     return p.at(k).holds("clue", clue)
 
 
-@rule("ending", r"That is our modelling choice: .* `--reading return-to=original` does\.")
-def modelling_choice(p):
-    return p.facts.config.readings.return_to == "table"
-
-
 @rule("ending", r"Event @ has not reached subscriber @\.")
 def has_not_reached(p, e, s):
     return e in p.end.expected(s) and e not in p.end[s].received

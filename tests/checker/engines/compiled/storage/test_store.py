@@ -260,8 +260,8 @@ def test_a_killed_search_is_resumed(tmp_path: Path) -> None:
     record = json.loads((tmp_path / "verdict.json").read_text())
     assert (record["complete"], record["states"], record["transitions"], record["depth"]) == (
         True,
-        88_389,
-        377_508,
+        88_497,
+        378_111,
         36,
     )
 
@@ -302,7 +302,7 @@ def test_full_disk_stops_the_search_with_partial_results(tmp_path: Path) -> None
     assert (process.returncode, record["complete"]) == (1, False)
     assert record["properties"]["well-formed"]["verdict"] == "holds-within"
     assert ".bin: File too large; --resume continues from the last level" in process.stderr
-    assert json.loads(run_check(*arguments, "--resume", cwd=tmp_path).stdout)["states"] == 88_389
+    assert json.loads(run_check(*arguments, "--resume", cwd=tmp_path).stdout)["states"] == 88_497
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ class Topology:
     was_directed: bool = False
     required: frozenset[str] = frozenset()  # the nodes that every part has
     is_fixed: bool = False  # the model ignores its `graph` argument, so no smaller part exists
-    guess: CodedWarning | None = None  # a warning that its file may mean another graph
+    warning: CodedWarning | None = None  # that the times of its links are ignored
     file: str | None = None  # its printable path, for errors
 
     @cached_property

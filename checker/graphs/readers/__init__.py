@@ -1,4 +1,5 @@
 """Read a user's own graph from a file; begin with `reading.py`.
 
-A reader never guesses in silence. It refuses an ambiguous file, or says what it has assumed.
+A reader never guesses. If a file can mean two graphs, the reader raises ValueError, and says how to
+settle which one is meant.
 """

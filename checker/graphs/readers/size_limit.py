@@ -1,20 +1,14 @@
-"""Refuse a graph that has too many nodes, before time and memory are spent on building it."""
+"""Bound the time and memory that are spent on a user's graph."""
 
-from collections.abc import Iterable
+from collections.abc import Sized
 
 from roamcheck.checker.graphs.adjacency import MAX_GIVEN_NODES
 
-
-class TooManyNodesError(ValueError):
-    """The graph is too large, whatever else may be wrong with its file."""
+MAX_CHARACTERS = 20_000_000  # 4 kB for each node; parsing may take 30 times as much memory
 
 
-def limit_nodes(nodes: Iterable[object]) -> None:
-    """Raise TooManyNodesError as soon as too many different nodes have come from `nodes`."""
-    seen = set()
-    for node in nodes:
-        seen.add(node)
-        if len(seen) > MAX_GIVEN_NODES:
-            raise TooManyNodesError(
-                f"has at least {len(seen):,} nodes, but a hunt takes at most {MAX_GIVEN_NODES:,}"
-            )
+def limit_nodes(nodes: Sized) -> None:
+    """Raise ValueError if there are too many nodes. A reader calls this while its graph grows."""
+    if len(nodes) > MAX_GIVEN_NODES:
+        limit = f"a hunt takes at most {MAX_GIVEN_NODES:,}"
+        raise ValueError(f"has at least {len(nodes):,} nodes, but {limit}")

@@ -8,9 +8,13 @@ contain a word for a time, and usually only known words besides: `start_utc` is 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import networkx as nx
 
 from roamcheck.nodes.support.quoting import show
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 TIME = (
     "start|begin|end|stop|finish|from|to|until|till|since|time|date|day|epoch|t|when|aos|los"
@@ -26,16 +30,15 @@ WEIGHT_TITLE = re.compile(r"uptime|time *[_(\[]? *ms\W?|tos", re.IGNORECASE)
 MAX_TITLE = 40  # characters; this bounds the backtracking in `TIME_TITLE`
 
 
-def with_times(doubt: str | None, titles: Iterable[str]) -> str | None:
-    """Return the warning `doubt`, plus a warning about times if any of `titles` names a time."""
-    times = [*filter(is_time, dict.fromkeys(titles))]
-    if not times:
-        return doubt
-    warning = (
-        f"the times of its links ({', '.join(map(show, times[:3]))}) are ignored, so links that are"
-        " never up together may form a path; keep only links that are, and remove the times"
+def times_warning(graph: nx.Graph[Any], where: str) -> CodedWarning | None:
+    """Return a warning if a key in the data of the graph's links names a time."""
+    keys = dict.fromkeys(keys_in([data for *_, data in graph.edges(data=True)]))
+    times = ", ".join(map(show, [*filter(is_time, keys)][:3]))
+    text = (
+        f"{where}: the times of its links ({times}) are ignored, so links that are never up"
+        " together may form a path; keep only links that are, and remove the times"
     )
-    return f"{doubt}; {warning}" if doubt else warning
+    return CodedWarning(Code.AMBIGUOUS_GRAPH, text) if times else None
 
 
 def is_time(title: str) -> bool:

@@ -12,6 +12,7 @@ from roamcheck.checker.graphs.readers.reading import read_topology
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck as command
 from support.contract import FOLDER
+from support.graph_files import read_saved
 
 MODEL = str(FOLDER / "graphs.py")
 LINE = {"a": ["b"], "b": ["a", "c"], "c": ["b"]}
@@ -26,8 +27,7 @@ edge [ source 0 target 1 ] edge [ source 0 target 1 ] edge [ source 1 target 2 ]
 @pytest.fixture
 def read(tmp_path):
     def graph_in(text, encoding="utf-8"):
-        (tmp_path / "site").write_bytes(text.encode(encoding))
-        return read_topology(tmp_path / "site").graph
+        return read_saved(text, tmp_path, encoding).graph
 
     return graph_in
 
@@ -38,9 +38,14 @@ def read(tmp_path):
         "# sites\r\na  b # slow, old\r\n\r\nb\tc\r\nc b\r\nc c",
         "Links;;\nSource;Target;Weight\na;b;2,5\nb;c;1\n;;",
         'id,to,from,kind\n1,"a", "b",fibre\n2,b,c,radio',
-        "von,nach,km\na,b,1\nb,c,2",
+        "A,B,km\na,b,1\nb,c,2",
+        "From Site|To Site|Owner\na|b|x\nb|c|y",
+        "sep=;\nSRC;DST\na;b\nSRC;DST\nb;c",
+        "Our site\n\nfrom\tto\na\tb\nb\tc",
+        "router,neighbour,cost\na,b,1\nb,c,1",
+        "u v\na b\nb c",
         "node1 node2\na b\nb c",
-        "a b 1,5\nb c 2,5",
+        "source target km\na b 1,5\nb c 2,5",
         "a b {'weight': 1, 'km': 2}\nb c {}",
         "a -- b;\nb -> c",
         GML,
@@ -48,12 +53,19 @@ def read(tmp_path):
     ],
 )
 def test_a_file_is_read_as_people_save_it(read, text):
-    assert read(text) == read(text, "utf-8-sig") == read(text, "utf-16") == LINE
+    assert read(text) == read(text, "utf-8-sig") == LINE
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16", "utf-16-le"])
+@pytest.mark.parametrize("text", ["Bern Zürich", GML.replace('"a"', '"Zürich"')])
+def test_another_encoding_is_refused(read, text, encoding, tmp_path):
+    with pytest.raises(UsageError, match=r"site.*save it as UTF-8"):
+        read(text, encoding)
 
 
 def test_names_are_kept(read):
     assert [*read('"New York" sw-1.a')] == ["New York", "sw-1.a"]
-    assert [*read("New York,Zürich", "cp1252")] == ["New York", "Zürich"]
+    assert [*read("New York,Zu\u0308rich")] == ["New York", "Zürich"]
     assert len(read("node1 node2\nnode2 node3")) == 3
     assert [*read(GML.replace('"c"', '"a"'))] == ["a (0)", "a (2)", "b"]
 
@@ -63,20 +75,35 @@ def test_names_are_kept(read):
     [
         ("", "no nodes"),
         ("a b\nc", "line 2 does not have two names"),
-        ("a b c\nb c", "line 1 .* third node"),
-        ("1 2 3\n2 3", "third node"),
+        ("a b c\nb c", "line 1 has 3 cells"),
+        ("1 2\n2 3 1", 'line 2 has 3 cells.*"source target weight"'),
+        ("a;b;5\nb;c;1", '"source;target;weight"'),
+        ("a b 1,5\nb c 2,5", "3 cells"),
+        ("signal\t1\t2\t-71.5", "4 cells"),
+        ("von,nach,km\na,b,1", "3 cells"),
+        ("source,target\na,b,c", "more columns than the header"),
+        ("source target\nsource a", "source_node"),
+        ("node1 node2 5\nx y 3", "3 cells"),
+        ("node1 node2 fibre\nnode2 node3 radio", "3 cells"),
+        ("a,b,10 km\nc,d,5 km", "3 cells"),
+        ("s1 s2\nh1 h2\nh2 h3", "may be a header"),
+        ("from,to", "no nodes"),
         ("a: b\nb: c", "for a name"),
-        ("0 1 0\n1 0 1\n0 1 0", "matrix"),
-        (",a,b,c\na,,1,\nb,1,,1\nc,,1,", "matrix"),
+        ("a,b\nb,,5", "two names"),
+        ("a -> b 5\nb -> c 3", "several nodes"),
+        ("3 2\n1 2\n2 3", "may be a header"),
+        ("Site map\na b\nb c", "or a title"),
+        ("0 1 0\n1 0 1\n0 1 0", "3 cells"),
+        (",a,b,c\na,,1,\nb,1,,1\nc,,1,", "3 cells"),
         ("hier,dort\na,b\nb,c", "may be a header"),
         ("a b\nB a", "one spelling"),
         ('a,"b\nc",1', "unclosed quote"),
         ("<graphml>", "not valid GraphML"),
-        ('[["a", "b"]]', "JSON"),
+        ('{"nodes": []}', "JSON"),
     ],
 )
 def test_an_ambiguous_file_is_refused_with_the_cause(read, text, cause):
-    with pytest.raises(UsageError, match=f"site: .*{cause}"):
+    with pytest.raises(UsageError, match=f"site[.a-z]*: .*{cause}"):
         read(text)
 
 
@@ -199,11 +226,8 @@ def test_a_sweep_replays_and_resumes_only_on_the_same_graph(tmp_path):
     ("text", "cause"),
     [
         ("source target\nNew York Boston", "more columns than the header"),
-        ("link,cost\na,1\nb,2", "only one column of nodes"),
+        ("link,cost\na,1\nb,2", "may be a header"),
         ("a,?", "for a name"),
-        ("0 2 5\n2 0 3\n5 3 0", "matrix"),
-        ("x y z\n0 2 5\n2 0 3\n5 3 0", "matrix"),
-        ("a\0 b\0", "known encoding"),
         ("a\a b", "printable name"),
         ("<graphml><graph></graph><graph></graph></graphml>", "several graphs"),
         ("graph [ node", "not valid GML"),

@@ -1,4 +1,4 @@
-"""A file gives its graph, a warning or a refusal, and never another graph in silence."""
+"""A file gives its graph or a refusal, and never another graph."""
 
 import json
 from contextlib import suppress
@@ -10,14 +10,13 @@ import pytest
 import roamcheck as api
 from roamcheck.checker.graphs.adjacency import links_of, literal, named
 from roamcheck.checker.graphs.drawing import draw_graph
-from roamcheck.checker.graphs.readers import reading
-from roamcheck.checker.graphs.readers.edge_lists import parse_edge_list
-from roamcheck.checker.graphs.readers.reading import parse, read_topology
+from roamcheck.checker.graphs.readers.reading import parse
 from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.coverage import rehearsal
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.nodes.errors import ModelError, UsageError
 from support.contract import FOLDER
+from support.graph_files import read_saved
 
 SEEDS = range(24)
 NAMINGS = [str, "n{}".format, "10.0.0.{}".format, lambda k: "bcdfghjklm"[k] + "olde"]
@@ -77,24 +76,19 @@ def other_layouts(graph, rng):
         yield [header, *([u, len(near)] for u, near in graph.items())]
 
 
-def assert_read(text, graph):
-    found, guess = parse(text)
-    assert (literal(found), guess) == (graph, None), text
+def assert_read(text, graph, suffix=".txt"):
+    assert literal(parse(text, suffix)) == graph, text
 
 
 def assert_not_misread(text, graph):
     with suppress(ValueError):
-        found, guess = parse(text)
-        assert guess or literal(found) == graph, text
+        assert_read(text, graph)
 
 
-def test_shuffled_columns_are_read_rightly_or_doubted():
+def test_shuffled_columns_are_read_rightly_or_refused():
     for graph, rng in graphs():
         for header in CLEAR:
-            found, guess = parse(table(header, graph, rng))
-            assert literal(found) == graph
-            has_times = "start" in header or "time" in header
-            assert guess.startswith("the times of its links") if has_times else guess is None
+            assert_read(table(header, graph, rng), graph)
         for header in UNCLEAR:
             assert_not_misread(table(header, graph, rng), graph)
 
@@ -106,37 +100,42 @@ def test_no_other_layout_is_taken_for_links_in_silence():
 
 
 @pytest.mark.parametrize("separator", [",", "; ", "\t", " -> "])
-def test_a_comment_that_may_be_part_of_a_name_is_doubted(separator):
+def test_a_comment_that_may_be_part_of_a_name_is_refused(separator):
     for first, second in ("Rack #A", "Rack #B"), ("Rack # 1", "Rack # 2"), ("Rack //old", "Rack"):
-        _, guess = parse(f"hub{separator}{first}\nhub{separator}{second}")
-        assert guess.startswith(f'"{first}" may be one name')
-        found, guess = parse(f'hub{separator}"{first}"\nhub{separator}"{second}"')
-        assert ({*literal(found)}, guess) == ({"hub", first, second}, None)
+        with pytest.raises(ValueError, match=f'"{first}", which may be one name'):
+            parse(f"hub{separator}{first}\nhub{separator}{second}", ".txt")
+        found = parse(f'hub{separator}"{first}"\nhub{separator}"{second}"', ".txt")
+        assert {*found} == {"hub", first, second}
 
 
-def test_a_clear_comment_gets_no_warning():
-    for text in "a,b # a slow one\nb,c", "a b #slow\nb c", "a,b,5 #slow\nb,c,1":
+def test_a_clear_comment_is_skipped():
+    for text in "a,b # a slow one\nb,c", "a b #slow\nb c", "from,to,km\na,b,5 #slow\nb,c,1":
         assert_read(text, {"a": ["b"], "b": ["a", "c"], "c": ["b"]})
 
 
-def test_plain_pairs_get_no_warning():
+def test_plain_pairs_need_no_header_but_weights_do():
     for graph, rng in graphs():
         links = links_of(graph)
         assert_read(written(links, rng), graph)
-        assert_read(written([(*link, rng.randint(1, 9)) for link in links], rng), graph)
-    for text in "a b\nc d", "1 2 5\n3 4 5\n5 6 5", "York,New York\nYork,Hull", "a,b,km\n1,2,3":
-        assert parse(text)[1] is None, text
+        weighted = [(*link, rng.randint(1, 9)) for link in links]
+        with pytest.raises(ValueError, match="line 1 has 3 cells"):
+            parse(written(weighted, rng), ".txt")
+        assert_read(written([("source", "target", "weight"), *weighted], rng), graph)
+    for text in "a b\nc d", "1 2\n3 4", "York,New York\nYork,Hull", "a,b,km\n1,2,3\n2,3,1":
+        assert len(parse(text, ".txt").edges) == 2, text
 
 
-def test_a_guess_fails_strict_and_no_hunt_lists_all_pairs(tmp_path, monkeypatch):
+def test_a_hunt_warns_of_times_and_does_not_list_all_pairs(tmp_path, monkeypatch):
     def few_pairs(layout, nodes, pairs=NetworkLayout.linkable_pairs):
         assert len(nodes) < 10
         return pairs(layout, nodes)
 
     monkeypatch.setattr(NetworkLayout, "linkable_pairs", few_pairs)
-    (tmp_path / "site").write_text("id,a,b\n" + "".join(f"{k},{k + 1},0\n" for k in range(12)))
+    (tmp_path / "site").write_text(
+        "time,from,to\n" + "".join(f"{k},{k + 1},0\n" for k in range(12))
+    )
     result = api.hunt(FOLDER / "graphs.py", graph=tmp_path / "site", examples=1, strategy="swarm")
-    (warning,) = (each for each in result.warnings if '"0"–"1" as the first link' in each)
+    (warning,) = (each for each in result.warnings if "the times of its links" in each)
     assert warning.code == "ambiguous-graph"
 
 
@@ -156,43 +155,22 @@ def test_json_names_its_ends_or_gives_their_positions():
         {"nodes": [{"name": name} for name in "cab"], "links": [{"source": 1, "target": 2}]},
         {"graph": {"nodes": {name: {} for name in "abc"}, "edges": [link]}},
     ]:
-        assert_read(json.dumps(document), {"a": ["b"], "b": ["a"], "c": []})
-    assert "not among the nodes" in parse(json.dumps({"nodes": ["a"], "links": [link]}))[1]
+        assert_read(json.dumps(document), {"a": ["b"], "b": ["a"], "c": []}, ".json")
 
 
 REFUSED = {
-    "nested too deeply": "[" * 100_000,
-    "JSON of over": "{" + " " * 200_000,
+    "nested too deeply": '{"links":' + "[" * 100_000,
+    "is not a node": '{"nodes": ["a"], "links": [{"source": "a", "target": "b"}]}',
+    "ends at .0": '{"nodes": [1, 2], "links": [{"source": 0, "target": 1}]}',
     "not valid JSON": '{"links": [',
-    "link 1 lacks": '{"links": [["a", "b"]]}',
+    "lacks a source": '{"links": [["a", "b"]]}',
     "for a node": '{"links": [{"source": null, "target": 1}]}',
     "same name": '{"nodes": [1, "1"], "links": []}',
     "several lists": '{"links": [1], "edges": [2]}',
-    "read_gexf": '<?xml version="1.0"?><gexf><graph/></gexf>',
-    "read_dot": "// site\ngraph G\n{\na -- b\n}",
-    "read_pajek": "*Vertices 2\n*Edges\n1 2",
 }
 
 
 @pytest.mark.parametrize("cause", REFUSED)
-def test_a_refusal_names_its_cause(cause, tmp_path, monkeypatch):
-    monkeypatch.setattr(reading, "MAX_JSON_BYTES", 200_000)
-    (tmp_path / "site").write_text(REFUSED[cause])
-    with pytest.raises(UsageError, match=f"site: .*{cause}"):
-        read_topology(tmp_path / "site")
-
-
-@pytest.mark.parametrize(
-    ("text", "is_doubted"),
-    [
-        ("20 7 8; 20 8 9; 40 8 7; 40 9 7", True),  # its graph of times is connected
-        ("40 8 7; 20 7 8; 40 9 7; 20 8 9", True),
-        ("0 1 2; 0 2 3; 1 3 1; 1 2 3", True),  # a time equals a node
-        ("1 2 3; 2 3 1; 3 1 2; 4 1 2; 5 2 3; 6 3 1; 7 1 3", True),  # every node equals a time
-        ("20 7 8; 20 8 9; 40 8 7; 40 9 9", True),  # a node has logged itself
-        ("1 2 1; 1 3 2; 2 3 1; 2 4 5", False),
-    ],
-)
-def test_a_list_of_contacts_is_not_taken_for_weighted_links(text, is_doubted):
-    _, doubt = parse_edge_list(text.replace("; ", "\n"))
-    assert (doubt is not None) == is_doubted
+def test_a_refusal_names_its_cause(cause, tmp_path):
+    with pytest.raises(UsageError, match=f"site.json: .*{cause}"):
+        read_saved(REFUSED[cause], tmp_path)

@@ -173,8 +173,8 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[CodedW
     yield from NetworkHooks.of(largest.network).graph_caveats()
     if not hunt.takes_graph:
         return
-    if topology.guess is not None:
-        yield topology.guess
+    if topology.warning is not None:
+        yield topology.warning
     if topology.is_fixed:
         yield CodedWarning(
             Code.FIXED_GRAPH,

@@ -117,6 +117,13 @@ def parse_scenario(
 
     Protocol and reading names are validated only if the known ones are given.
     """
+    text = text.removeprefix("\ufeff")
+    data = parse_toml(text, where)
+    return _read_and_validate(data, where, text, known_protocols, known_readings)
+
+
+def parse_toml(text: str, where: str) -> dict[str, object]:
+    """Return the tables of TOML text that is within a scenario's limits. Raises ScenarioError."""
     size = len(text.encode("utf-8", "surrogatepass"))
     if size > _MAX_BYTES:
         raise ScenarioError(
@@ -130,9 +137,8 @@ def parse_scenario(
             raise ScenarioError(
                 where, number, f"more than {_MAX_DOTS} dots on one line", "break the line"
             )
-    text = text.removeprefix("\ufeff")
     try:
-        data = tomllib.loads(text)
+        return tomllib.loads(text)
     except RecursionError:
         raise ScenarioError(
             where, None, "nested too deeply", "no value of a scenario needs more than three levels"
@@ -158,7 +164,6 @@ def parse_scenario(
             f"not TOML: {printable(detail[:300])}",
             hint,
         ) from None
-    return _read_and_validate(data, where, text, known_protocols, known_readings)
 
 
 def from_data(

@@ -25,7 +25,7 @@ def load_sources(targets: Sequence[str]) -> Iterator[Source]:
     """
     for target in targets:
         if Path(target).is_dir():
-            files = sorted(str(path) for path in Path(target).rglob("*.toml"))
+            files = sorted(str(path) for path in Path(target).rglob("*.[tT][oO][mM][lL]"))
             if not files:
                 raise FileError(
                     f"{target}: no .toml files in this folder or below it; name a folder of"

@@ -6,28 +6,25 @@ demand, so a log may be larger than memory.
 
 from __future__ import annotations
 
-import codecs
 import json
 import mmap
-import re
 from collections.abc import Collection, Iterator, Mapping
 from math import isfinite
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcheck.checker.support.storage.filenames import LOG_SUFFIX, log_file_name
-from roamcheck.checker.support.storage.files import FileError, detect_encoding, read_text
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import parse_object, without_comments
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
+from roamcheck.nodes.errors import NOT_UTF8
 from roamcheck.nodes.guards.external import SERVED_CLOCKS
 from roamcheck.nodes.support.quoting import show
 
 from .marker import reject_newer_log
 
 MAX_TOTAL_BYTES = 4 << 30
-MAX_CONVERTED_BYTES = 256 << 20  # the limit for a log that must be re-encoded in memory
 MAX_CACHED_LINES = 10_000
-CR_LINE_ENDING = re.compile(rb"[^\r\n]*\r+[^\r\n]")  # the first line ends in CR without LF
 COMMON_KEYS = {"do", "sends", "state", "changes"}
 KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in ACTION_KEYS.items()}
 KEYS |= {do: KEYS[do] | {"connection"} for do in CONNECTION_HANDLERS}
@@ -53,7 +50,7 @@ class NodeLog:
         self.valid_names = valid_names  # by JSON key
         # Set once an incomplete last line has been skipped.
         self.is_truncated = False
-        self.text = read_utf8(path)
+        self.text = map_file(path)
         # The last event shows whether the log is complete (`end`) or may have been cut off.
         self.last_offset, last_event = find_last_event(self.text)
         self.ended = last_event.get("do") == "end"
@@ -90,12 +87,15 @@ class NodeLog:
             data = self.parsed.get(text)
             if data is None:
                 try:
-                    data = json.loads(text) if not is_blank(text) else {}
-                except (ValueError, RecursionError):
+                    line = text.decode("utf-8-sig")
+                    data = json.loads(line) if line.strip() else {}
+                except (ValueError, RecursionError) as error:
                     # A last line without a newline may be half written, if the node was killed.
                     if end < 0 and is_cut_off(text):
                         self.is_truncated = True
                         return None
+                    if isinstance(error, UnicodeDecodeError):
+                        raise FileError(f"{self.path.name}:{number}: {NOT_UTF8}") from None
                     raise self.error(number, "invalid JSON", 'expected {"do": …}') from None
                 # A blank line or a comment becomes {}, which is skipped below.
                 data = data if self.validate_event(data, number) else {}
@@ -170,24 +170,14 @@ def is_reading(data: Any) -> bool:
     return False
 
 
-def read_utf8(path: Path) -> bytes | mmap.mmap:
-    """Return a log as UTF-8 with LF or CRLF line endings, memory-mapped if it is stored so."""
+def map_file(path: Path) -> bytes | mmap.mmap:
     try:
         if not path.stat().st_size:
             return b""
         with path.open("rb") as file:
-            data = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
-        is_utf8 = detect_encoding(path) == "utf-8"
-        if is_utf8 and not CR_LINE_ENDING.match(data):
-            return data
+            return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
     except OSError as error:
         raise FileError(f"{path}: cannot be read: {error.strerror}") from None
-    # Another encoding, or lines that end in CR alone: convert the log in memory.
-    return read_text(str(path), MAX_CONVERTED_BYTES).encode()
-
-
-def is_blank(line: bytes) -> bool:
-    return not line.removeprefix(codecs.BOM_UTF8).decode(errors="replace").strip()
 
 
 def is_cut_off(line: bytes) -> bool:
@@ -207,7 +197,8 @@ def find_last_event(text: bytes | mmap.mmap) -> tuple[int, Mapping[str, Any]]:
     end = len(text)
     while end > 0:
         start = text.rfind(b"\n", 0, end) + 1
-        data = {} if is_blank(line := text[start:end]) else parse_object(line)
+        line = text[start:end].decode("utf-8-sig", errors="replace")  # `next_line` reports errors
+        data = parse_object(line) if line.strip() else {}
         # None is a line that is no JSON object. It counts as the last line, with no keys.
         if data is None or without_comments(data):
             return start, data or {}

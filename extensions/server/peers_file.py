@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 import tomllib
 from collections.abc import Callable, Iterable
@@ -10,11 +9,11 @@ from ipaddress import IPv6Address
 from pathlib import Path
 from typing import Any, TypeVar
 
-from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.errors import NOT_UTF8, UsageError
 from roamcheck.nodes.support.quoting import printable, show
 
 Address = tuple[str, int]  # host and port
-MAX_FILE_BYTES = 1 << 20
+MAX_CHARACTERS = 1 << 20
 EXAMPLE = 'b1 = "127.0.0.1:7001"'
 HOST_NAME = re.compile(r"[\w.-]+")
 
@@ -31,17 +30,15 @@ def read_addresses(path: str | Path, nodes: Iterable[str]) -> dict[str, Address]
 def read_peers_file(path: str | Path, parse: Callable[[dict[str, Any]], Parsed]) -> Parsed:
     """Return `parse` of the file's table. Raises UsageError, also if `parse` raises ValueError."""
     try:
-        with Path(path).open("rb") as file:
-            data = file.read(MAX_FILE_BYTES + 1)
-        if len(data) > MAX_FILE_BYTES:
-            raise ValueError(f"a peers file may have {MAX_FILE_BYTES:,} bytes")
-        is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-        text = data.decode("utf-16" if is_utf16 else "utf-8-sig")
-        return parse(tomllib.loads(re.sub(r"\r\n?", "\n", text)))
+        with Path(path).open(encoding="utf-8-sig") as file:
+            text = file.read(MAX_CHARACTERS + 1)
+        if len(text) > MAX_CHARACTERS:
+            raise ValueError(f"a peers file may have {MAX_CHARACTERS:,} characters")
+        return parse(tomllib.loads(text))
     except OSError as error:
         problem = f"cannot read the peers file: {error.strerror}"
     except UnicodeDecodeError:
-        problem = "expected UTF-8 text"
+        problem = NOT_UTF8
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         problem = f"{error}; write {EXAMPLE}"
     except ValueError as error:

@@ -114,7 +114,7 @@ class TestCommands:
         (trace,) = folder.glob("traces/*.jsonl")
         assert b"\r" not in trace.read_bytes()
         assert b'"hash_seed": "0"' in trace.read_bytes()
-        assert "é->\\u6771" in run(0, "roamcheck", "replay", trace, "--model", "m.py")
+        assert "é\\u2192\\u6771" in run(0, "roamcheck", "replay", trace, "--model", "m.py")
 
 
 @pytest.mark.parametrize(

@@ -147,14 +147,12 @@ def test_set_flag_rejects_invalid_values_for_boolean_and_numeric_parameters(key,
 
 
 @pytest.mark.parametrize("file", ["model.py", "limits.py"])
-@pytest.mark.parametrize(
-    ("encoding", "problem"), [("utf-16", "is UTF-16"), ("utf-16-le", "has null bytes")]
-)
-def test_a_utf16_source_is_named(file, encoding, problem):
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "cp1252"])
+def test_a_source_in_another_encoding_is_named(file, encoding):
     write("limits.py", "STEP = 1")
     write("model.py", model())
-    Path(file).write_text(Path(file).read_text(), encoding=encoding)
-    with pytest.raises(ModelError, match=f"{file}: {problem}.*save it as UTF-8"):
+    Path(file).write_text(Path(file).read_text() + "\nTOWN = 'Zürich'", encoding=encoding)
+    with pytest.raises(ModelError, match=f"{file}: .*save it as UTF-8"):
         load("model.py")
 
 

@@ -59,7 +59,7 @@ def holds_only_results(path: Path) -> bool:
     """
     if not os.path.isfile(path):
         return not os.path.exists(path)
-    with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
+    with suppress(OSError), path.open(encoding="utf-8-sig", errors="replace") as file:
         line = file.readline()
         if record := parse_object(line):
             is_log = "do" in record or is_comment(line)
@@ -71,7 +71,7 @@ def holds_only_results(path: Path) -> bool:
 def record_exit_code(path: Path, code: int) -> None:
     """Put `code` into the file's last record, unless the records already agree with `code`."""
     if path.exists():
-        lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
+        lines = path.read_text(encoding="utf-8-sig", errors="replace").splitlines()
     elif code == ExitCode.USAGE:  # the name may be mistyped too, so create no file
         return
     else:

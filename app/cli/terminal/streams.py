@@ -49,10 +49,6 @@ class CheckedStream:
         stream = stream or null_stream()  # None if the parent process closed it
         if isinstance(stream, io.TextIOWrapper):  # escape what the terminal cannot encode
             stream.reconfigure(errors="backslashreplace")
-            if not stream.encoding.lower().startswith("utf"):
-                from .spelling import SPELL_OUT
-
-                stream.reconfigure(errors=SPELL_OUT)
         self.stream = stream
         self.is_optional = is_optional
         self.error: OutputError | None = None  # set once a write has failed

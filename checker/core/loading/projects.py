@@ -26,7 +26,7 @@ from types import CodeType, ModuleType
 from zipimport import zipimporter
 
 import roamcheck
-from roamcheck.checker.support.storage.files import FileError, detect_encoding
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.nodes.analysis.origins import (
     STANDARD_LIBRARY,
@@ -35,7 +35,7 @@ from roamcheck.nodes.analysis.origins import (
     top_level,
 )
 from roamcheck.nodes.analysis.syntax_trees import parse
-from roamcheck.nodes.errors import ModelError, RoamcheckError, pass_interruption
+from roamcheck.nodes.errors import NOT_UTF8, ModelError, RoamcheckError, pass_interruption
 
 FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
 NEVER_HIDDEN = {"roamcheck", "__main__", "__mp_main__"}
@@ -291,17 +291,16 @@ def model_errors(target: object) -> Iterator[None]:
 
 @contextmanager
 def encoding_errors(files: Iterable[Path]) -> Iterator[None]:
-    """Turn Python's error about null bytes into a ModelError that names the file and cause."""
+    """Turn Python's errors about the bytes of a source into a ModelError that names the file."""
     try:
         yield
     except (SyntaxError, ValueError) as error:
-        if "null bytes" in str(error):
+        if isinstance(error, SyntaxError) and "'utf-8' codec can't decode" in str(error):
+            raise ModelError(f"{error.filename}: {NOT_UTF8}") from None
+        if "null bytes" in str(error):  # this error names no file
             for file in files:
                 if b"\0" in file.read_bytes():
-                    problem = "is UTF-16" if detect_encoding(file) == "utf-16" else "has null bytes"
-                    raise ModelError(
-                        f"{file}: {problem}, which Python cannot read; save it as UTF-8"
-                    ) from None
+                    raise ModelError(f"{file}: {NOT_UTF8}") from None
         raise
 
 

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import codecs
 import os
 import stat
 from contextlib import suppress
 from pathlib import Path
 
-from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.errors import NOT_UTF8, UsageError
 from roamcheck.nodes.support.quoting import printable
 
 
@@ -22,12 +21,6 @@ def exists(name: str) -> bool:
         return Path(name).exists()
     except (OSError, ValueError):  # too long, or contains NUL
         return False
-
-
-def detect_encoding(path: Path) -> str:
-    """Return "utf-16" for a file with that byte-order mark, as PowerShell writes, else "utf-8"."""
-    with path.open("rb") as file:
-        return "utf-16" if file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8"
 
 
 def read_text(name: str, limit: int = 16 << 20) -> str:
@@ -45,11 +38,11 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
             raise FileError(f"{where}: is not a regular file")
         if size > limit:
             raise FileError(f"{where}: {size:,} bytes; at most {limit:,} are read")
-        return path.read_text(encoding=detect_encoding(path)).removeprefix("\ufeff")
+        return path.read_text(encoding="utf-8-sig")
     except (FileNotFoundError, NotADirectoryError):
         raise FileError(f"{where}: no such file") from None
-    except UnicodeDecodeError as error:
-        raise FileError(f"{where}: not UTF-8 text (byte {error.start})") from None
+    except UnicodeDecodeError:
+        raise FileError(f"{where}: {NOT_UTF8}") from None
     except (OSError, ValueError) as error:
         if isinstance(error, FileError):
             raise

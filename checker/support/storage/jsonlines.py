@@ -28,7 +28,7 @@ def content_lines(text: str) -> Iterator[tuple[int, str]]:
             yield number, line
 
 
-def parse_object(line: str | bytes) -> dict[str, Any] | None:
+def parse_object(line: str) -> dict[str, Any] | None:
     """Return the JSON object on a line, or None if the line holds anything else."""
     try:
         data = json.loads(line)

@@ -125,7 +125,7 @@ def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
         text = path.read_bytes()
     marker = release = None
     try:
-        manifest = json.loads(text)
+        manifest = json.loads(text.decode("utf-8-sig"))
         marker = manifest.get("format")
         body = manifest["search"]
         release = body["about"].get("version")

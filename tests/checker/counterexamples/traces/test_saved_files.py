@@ -50,9 +50,7 @@ def reverse_keys(text):
 VARIANTS = {
     "key order": lambda text: reverse_keys(text).encode(),
     "BOM": lambda text: text.encode("utf-8-sig"),
-    "UTF-16": lambda text: text.encode("utf-16"),
     "CRLF": lambda text: text.replace("\n", "\r\n").encode(),
-    "CR": lambda text: text.replace("\n", "\r").encode(),
     "no final newline": lambda text: text.rstrip().encode(),
     "blank lines": lambda text: f"\n{text}".replace("\n", "\n \n\n").encode("utf-8-sig"),
     "comment keys": lambda text: text.replace("}\n", ',"x-note":"a\u2028b\x85"}\n').encode(),
@@ -90,6 +88,17 @@ def test_saved_log_of_a_newer_format_is_refused(variant, tmp_path):
     (tmp_path / "a.ndjson").write_bytes(VARIANTS[variant](text))
     with pytest.raises(FileError, match="newer version"):
         read_logs(tmp_path, {"by": ["a"]})
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
+@pytest.mark.parametrize("end", ["", "\n"])
+def test_a_trace_or_log_in_another_encoding_is_refused(encoding, end, tmp_path):
+    (tmp_path / "a.ndjson").write_text('{"do":"end","x-by":"José"}' + end, encoding)
+    with pytest.raises(FileError, match=r"a\.ndjson:1: .*save it as UTF-8"):
+        read_logs(tmp_path, {"by": ["a"]})["a"].line(0, 0)
+    result = roamcheck("replay", tmp_path / "a.ndjson")
+    assert result.returncode == 2
+    assert "a.ndjson: is not UTF-8 text; save it as UTF-8" in result.stderr
 
 
 def test_two_log_events_on_one_line_are_reported_as_invalid_json_not_truncation(tmp_path):

@@ -96,6 +96,7 @@ class Code(StrEnum):
     CLOCK_HORIZON = "clock-horizon"
     DISTANT_TIMER = "distant-timer"
     SHARED_LISTENER = "shared-listener"
+    THREAD_RACE = "thread-race"
     TLS_UNWRAP = "tls-unwrap"
 
     # Scenarios and variants

@@ -13,8 +13,9 @@ class Server(Program):
         await asyncio.start_server(self.serve, port=6379)
 
     async def serve(self, reader, writer):
-        while request := await reader.read(100):  # answer GET with its key
-            writer.write(b"+" + request.split()[-1] + b"\r\n")
+        while await reader.readline():  # answer GET with its key, the last of five lines
+            lines = [await reader.readline() for _ in range(4)]
+            writer.write(b"+" + lines[-1])
 
 
 class Client(Program):

@@ -15,6 +15,7 @@ from inspect import iscoroutinefunction
 from typing import Any, ClassVar, TypeVar
 
 from roamcheck.checker.support.windows import refuse_on_windows
+from roamcheck.model.network import ALL
 from roamcheck.nodes.class_node import Effects, Node, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
@@ -89,7 +90,10 @@ class Program(Node):
     expected_exceptions: Collection[type[Exception] | str] = ()
     """The exceptions, as classes or names, that a framework may log without causing a warning."""
     tcp_segment: float = REAL_SIZES.tcp_segment
-    """A write of more bytes than this may arrive in two parts. The default is 1448."""
+    """A write of more bytes than this may arrive in two parts. The default is 1448.
+
+    With `ALL`, no write of this program is split, and no read of it or by it is cut short.
+    """
     tcp_window: float = REAL_SIZES.tcp_window
     """A sender waits while this many bytes are unread. The default is 65536."""
     hosts: Mapping[str, str] = {}
@@ -166,6 +170,8 @@ class Program(Node):
             loop.exits_with_main = self.exits_with_main
         if (sizes := Sizes(self.tcp_segment, self.tcp_window)) != REAL_SIZES:
             kernel.sizes = sizes
+        if self.tcp_segment == ALL:
+            precision_of(effects).unsplit.add(self.name)
         loop.kernel.set_hosts(settings.hosts, effects)
         clock.configure(settings.tick, settings.horizon, settings.patient, bounds_of(self))
         return result

@@ -31,6 +31,7 @@ from typing import Any, TypeVar
 from roamcheck.nodes.guards.outside import is_real
 from roamcheck.nodes.support.redirection import unredirected
 from roamcheck.programs.runtime.lasting import lasting
+from roamcheck.programs.runtime.races import Kind, note_file, note_file_lock
 from roamcheck.programs.runtime.refusals import refuse
 from roamcheck.programs.runtime.time.stand_ins import revealed
 from roamcheck.programs.runtime.time.timeline import SECOND
@@ -279,6 +280,7 @@ def rename(src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None
         source.folder.remove(source.name)
         target.folder.put(target.name, moved)
         disk.touch(source.folder, target.folder)
+    note_file(target.folder, target.name, Kind.STORE)
 
 
 def is_within(folder: Folder, outer: Inode) -> bool:
@@ -363,6 +365,10 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = N
         refuse_real(os.fsdecode(path))
     elif flags & os.O_TRUNC:
         disk.store(inode, b"")
+    if not flags & os.O_WRONLY and not flags & os.O_TRUNC:
+        note_file(place.folder, place.name, Kind.READ)
+    if flags & ACCESS_MODE and S_ISREG(inode.mode):
+        note_file(place.folder, place.name, Kind.CHANGE if flags & os.O_APPEND else Kind.STORE)
     # Keep only the flags that still matter. The rest would make equal states look different.
     return disk.add_descriptor(OpenFile(inode, flags & (ACCESS_MODE | os.O_APPEND)))
 
@@ -512,3 +518,4 @@ def flock(fd: int, operation: int) -> None:
                 refuse("fcntl.flock", HELD)
             fail(errno.EAGAIN)
         opened.lock = lock
+        note_file_lock()

@@ -4,8 +4,8 @@ A really random value would test only one case, and would differ when the step i
 every value is possible only for small ranges. So a draw is one of three kinds.
 
 * A small range, such as `randrange(6)`, is a choice among all its values.
-* A real number, or a wider range, is a choice between its two extremes. This adds nothing to the
-  state, so a loop with jitter still returns to a known state.
+* A real number, or a wider range, is a choice among its extremes and its middle. This adds nothing
+  to the state, so a loop with jitter still returns to a known state.
 * An identifier gets a fresh value. The position in the node's pseudo-random sequence is part of the
   state, and survives a crash. A constant would hide bugs: a server that charges twice for a retry
   with a new key would see the same key, and discard the retry.
@@ -28,6 +28,7 @@ from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.purity import is_public
 from roamcheck.nodes.handlers import MAY_BRANCH
+from roamcheck.programs.runtime.fidelity import MIDDLE_VALUES, is_faithful
 from roamcheck.programs.runtime.time.uses import module_of
 
 if TYPE_CHECKING:
@@ -40,8 +41,12 @@ MAX_COMBINATIONS = 128  # the most combinations of drawn values to try in one st
 # Once a step exceeds `MAX_COMBINATIONS`, each further draw gets just one value. This many draws get
 # their greatest value, and the rest get fresh values.
 MAX_EXCESS = 8
-# The extremes of `random.random`. With 0 itself, `random() > rate` would fail for a rate of 0.
-FRACTIONS = {"almost 0": 2**-53, "almost 1": 1 - 2**-53}  # by their names in a trace
+# Only this many draws of a step get a middle value. Those do not count towards `MAX_COMBINATIONS`,
+# or else fewer draws would get both extremes.
+MAX_MIDDLES = 4
+# The values of `random.random`, by their names in a trace. With 0 itself, `random() > rate` would
+# fail for a rate of 0. With 0.5 itself, `uniform(-1, 1)` would be 0, which it really never is.
+FRACTIONS = {"almost 0": 2**-53, "almost 1": 1 - 2**-53, "about 0.5": 0.5 + 2**-53}
 SOURCES = (
     "random.",
     "secrets.",
@@ -51,6 +56,7 @@ SOURCES = (
     "roamcheck.nodes.guards.stubs.",
 )
 EXTREMES = "only the extremes of the random number {place} are tried in {{}}"
+WITH_MIDDLE = "only the extremes and the middle of the random number {place} are tried in {{}}"
 IDENTIFIERS = "random identifiers in {} are distinct, with one value each"
 IN_CONSTRUCTOR = (
     "only one value of the draw {place} is tried in {{}}, because it is made in __init__"
@@ -68,6 +74,7 @@ class Draws:
         self.harmless: tuple[str, ...] = effects.definition.guards.declared
         self.combinations = 1  # the product of the numbers of options so far
         self.excess = 0  # how many draws could not be choices
+        self.middles = 0  # how many draws had a middle value among their options
 
     def assume(self, assumption: str) -> None:
         """Add an assumption to the verdict, saying which values were not tried.
@@ -125,32 +132,36 @@ class Draws:
         chosen: T = self.effects.select(options) if len(options) > 1 else options[0]
         return chosen
 
-    def extreme(self, least: T, greatest: T) -> T:
-        """Return either end of a range, and note in the verdict that no other value was tried."""
-        if least == greatest:
-            return least
-        self.assume(EXTREMES)
-        return self.choose((least, greatest))
+    def within(self, least: T, greatest: T, middle: T) -> T:
+        """Return either end of a range or its middle, and have the verdict say so."""
+        if self.middles == MAX_MIDDLES or not is_faithful(MIDDLE_VALUES):
+            self.assume(EXTREMES)
+            return self.choose((least, greatest))
+        self.assume(WITH_MIDDLE)
+        self.middles += 1
+        self.combinations *= 2
+        chosen: T = self.effects.select((least, greatest, middle))
+        return chosen
 
     def below(self, limit: int, value: Callable[[int], Any] = int) -> Any:
         """Return `value(n)` for a number below `limit`. A trace shows these values as options.
 
-        A limit of 6 tries all six numbers, 100 tries 0 and 99, and 2**32 gives one fresh number.
+        A limit of 6 tries all six numbers, 100 tries 0, 99 and 50, and 2**32 gives a fresh one.
         """
         if limit > MAX_RANGE:
             return value(self.fresh_number(limit))
-        numbers = range(limit) if limit <= MAX_OPTIONS else (0, limit - 1)
-        if reason := self.reason_not_to_choose(len(numbers)):
+        is_wide = limit > MAX_OPTIONS
+        if reason := self.reason_not_to_choose(2 if is_wide else limit):
             return value(self.one_number(limit, reason))
-        if len(numbers) < limit:
-            self.assume(EXTREMES)
-        return self.choose([*map(value, numbers)])
+        if is_wide:
+            return self.within(value(0), value(limit - 1), value(limit // 2))
+        return self.choose([*map(value, range(limit))])
 
     def fraction(self) -> float:
-        """Return almost 0 or almost 1 for `random.random`, so `random() < rate` goes both ways."""
+        """Return one of `FRACTIONS` for `random.random`, so `random() < rate` goes both ways."""
         if reason := self.reason_not_to_choose(2):
             return self.one_number(2**53, reason) / 2**53
-        return FRACTIONS[self.extreme(*FRACTIONS)]
+        return FRACTIONS[self.within(*FRACTIONS)]
 
 
 class Running(threading.local):

@@ -9,7 +9,7 @@ since they would loop for ever on extreme values, miss values, or show indices i
 
 `Draws` gives values in two ways:
 
-* `below(n)`, `fraction()` and `extreme(a, b)` make a choice.
+* `below(n)`, `fraction()` and `within(a, b, middle)` make a choice.
 * `fresh_number(n)` gives one fresh value. It is used for identifiers, and if `reason_not_to_choose`
   rules out a choice. The verdict states the reason.
 
@@ -153,7 +153,7 @@ def setstate(generator: Any, state: Any) -> None:
 
 
 def fraction(generator: Any) -> Any:
-    """Replace `Random.random`: give almost 0 or 1 if unseeded, and else the real next number."""
+    """Replace `Random.random`: use `Draws` if unseeded, and else the real next number."""
     source = source_of(generator, "random")
     return source.fraction() if isinstance(source, Draws) else NATIVE["random"](source)
 
@@ -254,7 +254,7 @@ def choices(
 ) -> Any:
     """Choose `k` times among the items with a positive weight, however unlikely they are.
 
-    The original scales `random()`, whose extremes would miss the items in the middle. For a token,
+    The original scales `random()`, whose few values would miss most items. For a token,
     or with too many combinations, one outcome is tried.
     """
     weights = [*weights] if isinstance(weights, Iterator) else weights
@@ -279,31 +279,31 @@ def binomial(draws: Draws, original: Any, _generator: Any, n: int = 1, p: float 
 
 
 @lru_cache(64)
-def extremes_of(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[float, float]:
-    """Return the least and greatest of a fixed sample, since a distribution may have no bounds.
+def tried_values(distribution: Any, /, *arguments: Any, **options: Any) -> tuple[float, ...]:
+    """Return the least, greatest and median of a fixed sample: a distribution may have no bounds.
 
-    For the distributions in `ROUNDED`, both values are rounded to the second significant digit of
-    their difference: -3.217 and 3.049 become -3.2 and 3.0.
+    For the distributions in `ROUNDED`, the values are rounded to the second significant digit of
+    their range: -3.217 and 3.049 become -3.2 and 3.0.
     """
     generator = seeded(0)
-    values = [distribution(generator, *arguments, **options) for _ in range(SAMPLES)]
-    least, greatest = min(values), max(values)
+    values = sorted(distribution(generator, *arguments, **options) for _ in range(SAMPLES))
+    least, greatest, median = values[0], values[-1], values[SAMPLES // 2]
     if distribution.__name__ in ROUNDED and 0 < greatest - least < math.inf:
         digits = 1 - math.floor(math.log10(greatest - least))
-        return round(least, digits), round(greatest, digits)
-    return least, greatest
+        return round(least, digits), round(greatest, digits), round(median, digits)
+    return least, greatest, median
 
 
 def variate(draws: Draws, original: Any, _generator: Any, *arguments: Any, **options: Any) -> Any:
-    """Replace a distribution such as `gauss` with a choice between its sampled extremes.
+    """Replace a distribution such as `gauss` with a choice among its `tried_values`.
 
     If the step cannot make a choice, `one_number` picks a single result: the upper extreme, or a
     repeatable draw from the real distribution.
     """
-    find = partial(extremes_of, original, *arguments, **options)
-    least, greatest = draws.effects.unguarded(find)
+    find = partial(tried_values, original, *arguments, **options)
+    least, greatest, median = draws.effects.unguarded(find)
     if not (reason := draws.reason_not_to_choose(2)):
-        return draws.extreme(least, greatest)
+        return least if least == greatest else draws.within(least, greatest, median)
     number = draws.one_number(2**64, reason)
     return greatest if number == 2**64 - 1 else original(seeded(number), *arguments, **options)
 

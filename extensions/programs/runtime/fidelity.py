@@ -9,6 +9,9 @@ Up to release 0.5, the *stand-ins* that simulate these features were less faithf
 
 The first step that uses one of these features has the model rebuilt with the setting STAND_INS,
 which traces store. A trace without that setting is replayed with the old stand-ins.
+
+Up to release 0.15, no read was cut short, and no middle value of a draw was tried. Those choices
+have a setting each, which works in the same way.
 """
 
 from __future__ import annotations
@@ -19,17 +22,20 @@ from roamcheck.nodes.learned import SettingKey
 from .precision import precision_of
 
 STAND_INS: SettingKey = "", "stand-ins"  # of all nodes
+SHORT_READS: SettingKey = "", "short reads"
+MIDDLE_VALUES: SettingKey = "", "middle values"
+FEATURES = (STAND_INS, SHORT_READS, MIDDLE_VALUES)
 FAITHFUL = 1
 FORMER = 2
 
 
-def is_faithful() -> bool:
+def is_faithful(feature: SettingKey = STAND_INS) -> bool:
     """Return whether the running step uses the present simulation; False outside any step.
 
-    The first call also asks for a rebuild with the setting STAND_INS.
+    The first call also asks for a rebuild with the setting `feature`.
     """
     if CURRENT.value is None:  # a property, an import or a finalizer
         return False
     precision = precision_of(CURRENT.value)
-    precision.need(STAND_INS, FAITHFUL)
-    return precision.limit(STAND_INS) != FORMER
+    precision.need(feature, FAITHFUL)
+    return precision.limit(feature) != FORMER

@@ -28,6 +28,7 @@ from queue import Queue
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
+from roamcheck.nodes.learned import SettingKey
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.support.overriding import override
@@ -36,6 +37,7 @@ from roamcheck.programs.timing import JOB
 from .addresses import Address
 from .lasting import watched_by
 from .precision import precision_of
+from .races import AccessWatch, Footprint, Footprints, race_warning
 from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse, stop
 from .sockets.endpoint import Socket, may_happen
 from .sockets.kernel import Kernel
@@ -108,6 +110,9 @@ class Job(Future[Any]):
     may_time_out = False  # whether the job may run again, and fail, before `dial` is answered
     timer: asyncio.TimerHandle | None = None  # sets `may_time_out` when it fires
     worker: PoolThread | None = None  # chosen only once the job could tell threads apart
+    # The next two fields serve to warn of races; see `races.py`.
+    overlapped = Footprints()  # of the jobs that have run while this job could have been running
+    own_writes = Footprints()  # set while the job sleeps
 
     def __init__(self, loop: JobLoop, executor: Any, call: Callable[[], object]) -> None:
         super().__init__()
@@ -185,7 +190,10 @@ class Job(Future[Any]):
             if self.loop.clock.is_timed or self.loop.clock.is_patient:
                 self.assume(INSTANT)
         self.is_held = True  # so that it is not started a second time
+        rivals = self.rivals()
         run = JobRun(self)
+        if self.is_watched(rivals):
+            run.watch = AccessWatch()
         savepoint = self.savepoint()
         if (settle := run.attempt()) is None:
             self.assume(REPEATED)
@@ -196,6 +204,9 @@ class Job(Future[Any]):
         if self.is_undone and run.dials < len(self.addresses):
             reason = "then no longer dials; make that decision outside the job"
             handler_effects("job").refuse(self.refusal(reason))
+        if run.watch is not None:
+            footprint = run.watch.footprint(job_name(self.call))
+            handler_effects("job").unguarded(self.note_races, footprint, rivals)
         if run.slept and may_sleep:
             self.loop.call_later(run.slept, self.finish, settle, context=Context())
         else:
@@ -204,6 +215,42 @@ class Job(Future[Any]):
     def assume(self, assumption: str) -> None:
         """Have the verdict state an assumption, in which "{}" stands for this node."""
         self.loop.clock.precision.assume(self.loop.clock.name, assumption)
+
+    def rivals(self) -> list[Job]:
+        """Return the other jobs that real threads could be running now."""
+        others = (job for job in self.loop.jobs if job is not self and not job.is_lookup)
+        return [job for job in others if job.has_worker()]
+
+    def is_watched(self, rivals: list[Job]) -> bool:
+        """Return whether to record this job's reads and writes, which is slow.
+
+        A node's jobs are watched once two of them have overlapped. Then even a lone job is watched,
+        since a rival may be submitted while it sleeps.
+        """
+        if self.is_lookup:
+            return False
+        precision = self.loop.clock.precision
+        setting: SettingKey = self.loop.clock.name, "watched jobs"
+        if rivals:
+            precision.need(setting, 1)
+        return bool(precision.limit(setting)) or precision.limits is None
+
+    def note_races(self, footprint: Footprint, rivals: list[Job]) -> None:
+        """Compare this job's accesses with those of the jobs that it has overlapped so far.
+
+        The rivals that have yet to run get its writes, and make that comparison in their turn.
+        """
+        clock = self.loop.clock
+        sleeping = [each for job in rivals for each in job.own_writes.members]
+        for earlier in (*vars(self).pop("overlapped", Job.overlapped).members, *sleeping):
+            if warning := race_warning(clock.name, earlier, footprint):
+                clock.precision.warnings.setdefault(warning.label, warning)
+        written = footprint.written()
+        if written.uses:
+            self.own_writes = Footprints((written,))
+            for job in rivals:
+                if not job.is_held:  # a held job has run, or is waiting for this job
+                    job.overlapped = Footprints((*job.overlapped.members, written))
 
     def stand_ins(self) -> list[Socket]:
         return [each for each in (*self.answers, self.dial) if isinstance(each, Socket)]
@@ -306,7 +353,15 @@ class Job(Future[Any]):
         self.end_dial()
         for dial in self.stand_ins():  # the final run has not used these connections
             dial.close()
-        for name in ("call", "is_held", "answers", "addresses", "is_undone", "worker"):
+        for name in (
+            "call",
+            "is_held",
+            "answers",
+            "addresses",
+            "is_undone",
+            "worker",
+            "own_writes",
+        ):
             vars(self).pop(name, None)
         settle()
 
@@ -322,6 +377,7 @@ class JobRun:
         self.dials = 0  # the number of dials so far; an index into `job.answers`
         self.has_connection = False
         self.unanswered: Dial | None = None
+        self.watch: AccessWatch | None = None
         self.sleeps = 0
         self.slept = 0.0  # seconds, by which the result will be delayed
         # For `check_same_thread`: whether this run is in the thread that made an SQLite connection.
@@ -361,7 +417,8 @@ class JobRun:
             if not hasattr(executor, "is_initialized") and (initializer := self.job.initializer()):
                 executor.is_initialized = True
                 initializer()
-            return self.job.call()
+            with self.watch.watching() if self.watch else nullcontext():
+                return self.job.call()
 
     def sleep(self, seconds: float) -> None:
         """Stand for `time.sleep`: only add up the time. A job that polls forever is refused."""

@@ -32,11 +32,12 @@ from .describe import note_timer
 from .discarded import COPIES, address_of
 from .ending import ENDED, wind_down
 from .environment import OwnFinalizers
+from .frames import is_users
 from .hang_ups import excuse, is_excused, is_hang_up, note_handler
 from .hashes import Future, Task
 from .jobs import Job, Workers
 from .refusals import NO_SIGNAL, RefusingLoop, refusing
-from .sockets.endpoint import STAND_INS, may_happen
+from .sockets.endpoint import STAND_INS, Socket, may_happen
 from .sockets.kernel import Kernel
 from .thread_locals import PoolThread
 from .time.clock import Clock
@@ -61,6 +62,22 @@ class Forgetful(dict[Any, Any]):
     @override
     def __setitem__(self, key: object, value: object) -> None:
         pass
+
+
+def noting_user(name: str) -> Callable[..., Any]:
+    """Return asyncio's method `name`, which also marks a stream that the user's code reads with it.
+
+    The socket cannot tell by itself, since a callback makes the read that has had to wait.
+    """
+    original = getattr(SelectorLoop, name)
+
+    def method(loop: Loop, sock: Any, *arguments: Any, **options: Any) -> Any:
+        is_stream = isinstance(sock, Socket) and sock.type == socket.SOCK_STREAM
+        if is_stream and is_users(sys._getframe(1)):
+            sock.is_read_by_user = True
+        return original(loop, sock, *arguments, **options)
+
+    return method
 
 
 class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
@@ -104,6 +121,11 @@ class Loop(RefusingLoop, SelectorLoop):  # type: ignore[misc]
 
     _make_self_pipe = _write_to_self = _close_self_pipe = __del__ = do_nothing
     _timer_handle_cancelled = remove_signal_handler = do_nothing
+
+    sock_recv = noting_user("sock_recv")
+    sock_recv_into = noting_user("sock_recv_into")
+    sock_recvfrom = noting_user("sock_recvfrom")
+    sock_recvfrom_into = noting_user("sock_recvfrom_into")
 
     def add_signal_handler(self, sig: int, callback: object, *args: object) -> None:
         """Drop the handler, and have the verdict say that no signal ever arrives."""

@@ -86,6 +86,7 @@ class Precision(Caveats):
         self.clock_readers: set[str] = set()  # the nodes whose own code has read the clock
         # The warnings of exceptions that were only logged, by class and line; see `logged.py`.
         self.logged: dict[tuple[str, str], CodedWarning] = {}
+        self.unsplit: set[str] = set()  # the nodes with `tcp_segment = ALL`
         self.endless: set[str] = set()  # the nodes whose states include an ever-growing time
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         # The answer to each first attempt to connect: accepted or refused. If no execution has a

@@ -34,6 +34,7 @@ from roamcheck.nodes.objects.interpreter import WORD, read_bytes
 from roamcheck.nodes.support.records import record
 from roamcheck.programs.sealing import is_opaque, opaque_layout
 
+from .races import Footprints
 from .time.clock import Clock
 from .time.stand_ins import Duration, Elapsed, Instant, Stamp
 
@@ -205,6 +206,7 @@ READERS: dict[type, Reader] = {
     **dict.fromkeys(weakref.ProxyTypes, Reader(read_proxy)),
     GenericAlias: Reader(read_alias, is_value=True),
     Clock: Reader(Clock.compared, is_whole=True),
+    Footprints: Reader(Footprints.compared, is_whole=True, is_value=True),
     Duration: Reader(Duration._compared, is_whole=True, is_value=True),
     Stamp: Reader(Stamp._compared, is_whole=True, is_value=True),
     Elapsed: Reader(Elapsed.compared, is_whole=True, is_value=True),

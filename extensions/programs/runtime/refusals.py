@@ -99,6 +99,7 @@ class RunningJob(Protocol):
 
     loop: object
     job: Any  # what was submitted, with its `executor`
+    watch: Any  # the `AccessWatch` that records its reads and writes, or None
     is_in_thread_of: dict[object, bool]  # whether it runs in the thread of an SQLite connection
 
     def sleep(self, seconds: float) -> None: ...

@@ -5,10 +5,11 @@ import random
 import sys
 import time
 from datetime import datetime
+from itertools import product
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, check
+from roamcheck import ModelError, Network, Program, check, replay
 from roamcheck.model.classes.lowering import class_nodes
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs.entropy.draws import FRACTIONS, MAX_COMBINATIONS
@@ -65,16 +66,31 @@ def test_all_values_of_a_small_or_seeded_draw_are_tried(source, values):
     [
         ("CAPTURED['random']()", [*FRACTIONS.values()]),
         ("CAPTURED['other']()", [*FRACTIONS.values()]),
-        ("random.SystemRandom().uniform(1, 2)", [1, 2]),
-        ("random.randint(1, 100)", [1, 100]),
-        ("round(CAPTURED['gauss'](10, 0.3))", [9, 11]),
-        ("random.expovariate(1) > 1", [False, True]),
+        ("random.SystemRandom().uniform(1, 2)", [1, 2, 1.5]),
+        ("random.randint(1, 100)", [1, 100, 51]),
+        ("round(CAPTURED['gauss'](10, 0.3))", [9, 11, 10]),
+        ("random.expovariate(1) > 1", [False, True, False]),
+        ("0.3 < random.random() < 0.7", [False, False, True]),
+        ("0.3 < random.triangular() < 0.7", [False, False, True]),
+        ("random.uniform(-1, 1) != 0", [True, True, True]),
+        ("random.choice(range(20))", [0, 19, 10]),
     ],
 )
-def test_a_wide_draw_is_one_of_its_extremes(source, values):
+def test_a_wide_draw_is_an_extreme_or_the_middle(source, values):
     found, assumed = outcomes(source)
     assert found == values
-    assert "extremes" in assumed
+    assert "extremes and the middle" in assumed
+
+
+def test_middle_values_cost_no_draw_its_extremes():
+    found, _ = outcomes("tuple(random.randint(0, 20) for _ in range(5))")
+    assert {*product((0, 20), repeat=5)} < {*found}
+
+
+def test_a_branch_on_a_middle_value_fails_and_replays(tmp_path):
+    program = OneProgram("self.result = 0.3 < random.random() < 0.7", "not subject.result")
+    program.check(tmp_path)["as_expected"].trace.save(tmp_path / "trace.jsonl")
+    assert "about 0.5" in str(replay(tmp_path / "trace.jsonl", program.write(tmp_path)))
 
 
 @pytest.mark.parametrize(
@@ -155,7 +171,7 @@ def test_jitter_closes_its_cycle_and_the_verdict_names_its_line(delay, tmp_path)
     result = program.check(tmp_path)
     assert result.ok
     assert not result.warnings
-    assert f"extremes of the random number at {program.location(delay)}" in str(result)
+    assert f"middle of the random number at {program.location(delay)}" in str(result)
 
 
 def test_a_draw_in_the_constructor_has_one_value_which_the_verdict_states():

@@ -40,6 +40,7 @@ from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
 from roamcheck.programs.segments import CLOSE_NOTIFY, DATA, MAX_JOINED, Burst, Kind, Segment
 
 from .options import Options, failure
+from .short_reads import chosen_length, is_users_recv
 from .sizes import REAL_SIZES, Sizes, bulk_read, bulk_write, early_cuts
 
 FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
@@ -143,6 +144,7 @@ class Socket(Options):
     connection: Connection | None = None  # set if the other end is in another node
     partner: Socket | None = None  # the other end, if it is in the same node
     silent_peer = ""  # the peer's name, if it has given up the connection during a partition
+    is_read_by_user = False  # whether the user's code has passed it to `loop.sock_recv` or its kin
     # Flow control.
     peer_window: float = inf  # the peer's `tcp_window`, if that is set
     written = 0  # the number of bytes written in this step
@@ -414,6 +416,8 @@ class Socket(Options):
             if self.state != "broken" and not self.has_stopped_reading:
                 self._wait("recv", flags=flags)
         if not is_peeking:
+            if self.is_read_by_user or is_users_recv():
+                size = chosen_length(min(size, len(data)), self.peer)
             self.inbox[:1] = [data[size:]] if size < len(data) else []
             if self.partner:  # a peer on another node is told at the end of the step
                 self.advertise_window()

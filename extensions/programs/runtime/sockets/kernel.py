@@ -87,6 +87,7 @@ class Kernel(selectors._BaseSelectorImpl):
     # These are defaults. An instance stores an attribute only if its value differs.
     sizes = REAL_SIZES
     has_split = False  # whether a write has been split in two; a program gets only one split
+    has_short_read = False  # see `short_reads.py`
     # The recently closed ports, as (socket type, port). `free_port` skips each of them once.
     closed_ports: tuple[tuple[int, int], ...] = ()
     probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way

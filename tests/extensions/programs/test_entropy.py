@@ -206,7 +206,7 @@ def test_a_generator_of_a_module_is_unseeded_until_the_program_seeds_it(use, tmp
             RNG.seed(1)
             assert RNG.random() == random.Random(1).random()
         else:
-            assert not 0.00001 < RNG.random() < 0.99999
+            assert round(RNG.random(), 5) in (0, 0.5, 1)
     """
     assert OneProgram(body, module=f"RNG = random.Random()\n{use}").check(tmp_path).ok
 

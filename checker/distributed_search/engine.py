@@ -37,6 +37,7 @@ from roamcheck.checker.verdicts.verdict import (
     Unknown,
     count_by_action,
     decide_verdicts,
+    last_whole_level,
 )
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError, RebuildModel
@@ -241,12 +242,14 @@ def make_exploration(
     # Add the liveness counterexamples. `not_shortest` names the properties for which a shorter
     # counterexample may exist.
     not_shortest = cycles.liveness.merge_into(counterexamples)
+    checked_depth = last_whole_level(counts, is_at_max_depth=counts.depth == search.max_depth)
     verdicts = decide_verdicts(
         model,
         counterexamples,
         counts,
         complete,
         failed,
+        checked_depth,
         supports=BASIC_KINDS if model.semantics.has_move_budget else NETWORK_KINDS,
         vacuous=cycles.liveness.vacuous,
         has_fair_execution=cycles.liveness.has_fair_execution,
@@ -272,6 +275,7 @@ def make_exploration(
         unfired=unfired,
         failed=failed,
         stopped=stopped,
+        checked_depth=checked_depth,
         collision_bound=collision_bound(search.states, 64),
         not_shortest=not_shortest,
         bounded=search.bounded,

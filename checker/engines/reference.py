@@ -38,6 +38,7 @@ from roamcheck.checker.verdicts.verdict import (
     count_by_action,
     decide_verdicts,
     is_outcome_decided,
+    last_whole_level,
 )
 from roamcheck.model.interface import (
     Disabled,
@@ -109,6 +110,7 @@ class ReferenceSearch:
         self.origin = array("q")  # each state's BFS parent, or -1 - i for model.initial_states[i]
         self.arrival = array("I")  # each state's incoming step
         self.levels = [0]  # the first state of each depth
+        self.is_at_max_depth = False  # whether that limit has stopped the search
         self.graph = Adjacency(array("Q", [0]))
         # Whether the model says which values have no pending work. If not, a state is quiescent
         # when no node's step can change it.
@@ -307,8 +309,8 @@ class ReferenceSearch:
         Raises StopSearch at `max_depth`, or if a cycle found so far decides the outcome.
         """
         if i == self.levels[-1]:
-            is_too_deep = self.max_depth is not None and len(self.levels) > self.max_depth
-            if is_too_deep or self.lookout.watch(self, starts_level=True):
+            self.is_at_max_depth = self.max_depth is not None and len(self.levels) > self.max_depth
+            if self.is_at_max_depth or self.lookout.watch(self, starts_level=True):
                 raise StopSearch
             self.levels.append(len(self.states))
         if (now := monotonic()) >= self.next_report:
@@ -398,13 +400,14 @@ class ReferenceSearch:
     ) -> Exploration:
         """Return the counts and verdicts so far."""
         not_shortest = self.liveness.merge_into(self.counterexamples)
+        checked_depth = last_whole_level(self.counts(), self.is_at_max_depth, self.is_reduced)
         verdicts = decide_verdicts(
             self.model,
             self.counterexamples,
             self.counts(),
             complete=complete,
             failed=failed,
-            reduced=self.is_reduced,
+            checked_depth=checked_depth,
             supports=SCENARIO_KINDS if self.has_move_budget else NETWORK_KINDS,
             vacuous=self.liveness.vacuous,
             has_fair_execution=self.liveness.has_fair_execution,
@@ -420,4 +423,5 @@ class ReferenceSearch:
             failed=failed,
             not_shortest=not_shortest,
             bounded=bool(self.pruned),
+            checked_depth=checked_depth,
         )

@@ -12,7 +12,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.nodes.support.records import record
 
 from .failures import NO_EXCEPTION
-from .verdict import COUNTERS, SYMMETRY, Exploration, Growth
+from .verdict import COUNTERS, NO_DEPTH, SYMMETRY, Exploration, Growth, checked_extent
 
 if TYPE_CHECKING:
     from .diagnosis import Diagnosis
@@ -26,7 +26,8 @@ class Stats:
     Attributes:
         states: The distinct states that were visited.
         transitions: The steps between them. For sampling, the steps of all executions.
-        depth: The greatest distance from an initial state. For sampling, the longest execution.
+        depth: The greatest distance from an initial state. If a limit stopped the search, the
+            distance up to which it has checked every state. For sampling, the longest execution.
         quiescent: The states that no protocol step can change.
         complete: Whether the search ran to its end.
         interrupted: Whether Ctrl-C stopped the search.
@@ -66,18 +67,25 @@ class Stats:
     # The coverage of a search by deviations, whether that was the whole check or a part of it.
     levels: Levels | None = None
     time_limit: float | None = None
+    checked_depth: int = field(default=NO_DEPTH, repr=False)  # as in `Exploration`
 
     @classmethod
-    def from_exploration(cls, exploration: Exploration, bounds: str) -> Stats:
+    def from_exploration(cls, exploration: Exploration, bounds: str, is_decided: bool) -> Stats:
         """Return the statistics of an exhaustive search.
 
         `bounds` describes the model's state constraints, and is kept only if they pruned something.
+        `is_decided` says that the search has stopped at a trace, because of the option `first`.
         """
         counts = exploration.counts
+        depth = counts.depth
+        # At a limit, the depth reads as a bound on where a violation can lie.
+        if not (exploration.complete or is_decided or exploration.failed):
+            depth = max(0, exploration.checked_depth)
         return cls(
             states=counts.states,
             transitions=counts.transitions,
-            depth=counts.depth,
+            depth=depth,
+            checked_depth=exploration.checked_depth,
             quiescent=counts.quiescent,
             unfair_cycles=counts.unfair_cycles,
             complete=exploration.complete,
@@ -143,7 +151,15 @@ class Stats:
         if scope == "all" and self.states == 1:
             states = "1 state"
         transitions = plural(self.transitions, "transition")
-        return f"{states}, {transitions}, depth {self.depth}, {self.quiescent:,} quiescent"
+        has_depth = self.complete or self.depth or self.checked_depth != NO_DEPTH
+        depth = f", depth {self.depth}" if has_depth else ""
+        return f"{states}, {transitions}{depth}, {self.quiescent:,} quiescent"
+
+    def bound(self) -> str:
+        """Return the part of the state space in which an incomplete search has missed nothing."""
+        if self.deviations is None and self.sampling is None:
+            return checked_extent(self.states, self.checked_depth)
+        return self.extent()
 
     def summary(self) -> list[str]:
         """Return report rows on the counts, bounds, reductions and probability of a collision."""

@@ -191,6 +191,7 @@ class Counts:
 # lengths of shortest traces.
 SYMMETRY = "symmetry"
 COUNTERS = "counters"
+NO_DEPTH = -1  # the `checked_depth` of a search that may have skipped a state at any depth
 RECURRENCE_KINDS = (PropertyKind.RECURRENT, PropertyKind.STABILIZATION)
 LIVENESS_KINDS = (
     PropertyKind.RUN,
@@ -210,7 +211,7 @@ def decide_verdicts(
     counts: Counts,
     complete: bool,
     failed: StepFailed | None,
-    reduced: bool = False,
+    checked_depth: int,
     supports: frozenset[PropertyKind] = BASIC_KINDS,
     vacuous: Collection[str] = (),
     has_fair_execution: bool = True,
@@ -220,10 +221,10 @@ def decide_verdicts(
     A property whose kind is not in `supports` was never evaluated, so it is unknown. If the model
     has a built-in limit, `model.bound`, a property holds only within that limit.
 
-    `complete` says that every reachable state was explored, and `reduced` that a reduction skipped
-    states. `failed` is the exception that ended the search, if any. `vacuous` names the properties
-    whose premise was never met. `has_fair_execution` is false if every fair execution leaves the
-    model's bounds.
+    `complete` says that every reachable state was explored. `failed` is the exception that ended
+    the search, if any. `checked_depth` is as in `Exploration`. `vacuous` names the properties whose
+    premise was never met. `has_fair_execution` is false if every fair execution leaves the model's
+    bounds.
     """
 
     def verdict(prop: Property) -> Verdict:
@@ -254,15 +255,31 @@ def decide_verdicts(
             return Unknown(str(failed))
         if prop.kind in LIVENESS_KINDS:
             return Unknown("the search did not finish")
-        extent = (
-            f"the first {counts.states:,} states{' with reductions' if reduced else ''}, depth"
-            f" {counts.depth}"
-        )
+        # A network's state is known to be quiescent only once it has been expanded, a level later.
+        is_late = prop.kind is PropertyKind.QUIESCENT and not model.declares_quiescence
+        extent = checked_extent(counts.states, checked_depth - is_late)
         if prop.kind is PropertyKind.REACHABILITY:
             return Unknown(f"not reached in {extent}")
         return HoldsWithin(extent)
 
     return {prop.name: verdict(prop) for prop in model.properties}
+
+
+def last_whole_level(counts: Counts, is_at_max_depth: bool, is_reduced: bool = False) -> int:
+    """Return the depth up to which a stopped breadth-first search has found every state.
+
+    Only the limit on depth stops a search between two levels. Otherwise the deepest level may lack
+    states, and one of them may be a violation. With partial-order reduction, any level may.
+    """
+    if is_reduced:
+        return NO_DEPTH
+    return counts.depth if is_at_max_depth else counts.depth - 1
+
+
+def checked_extent(states: int, checked_depth: int) -> str:
+    """Return what a stopped search has covered. A negative depth is left out."""
+    depth = f", depth {checked_depth}" if checked_depth >= 0 else ""
+    return f"the first {states:,} states{depth}"
 
 
 def count_by_action(model: Model, fired: Iterable[int]) -> dict[str, int]:
@@ -294,6 +311,8 @@ class Exploration:
     growth: Growth | None = None  # None if the engine does not collect these statistics
     bounded: bool = False  # the model's state constraint pruned a step or an initial state
     notes: tuple[str, ...] = ()  # lines for the summary, on how the options limited the search
+    # If the search is not complete: every state within this many steps has been checked.
+    checked_depth: int = NO_DEPTH
 
     @property
     def paths(self) -> dict[str, Counterexample]:

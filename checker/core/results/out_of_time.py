@@ -66,11 +66,11 @@ def result_in_time(
     counts = recorder.counts
     if not limit.has_stopped or result.stats.complete or counts.states <= result.stats.states:
         return result
+    # The depth stays, since the largest search may have been reduced and skipped shallow states.
     stats = replace(
         result.stats,
         states=counts.states,
         transitions=counts.transitions,
-        depth=counts.depth,
         quiescent=counts.quiescent,
     )
     return replace(result, stats=stats)

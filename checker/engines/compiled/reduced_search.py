@@ -7,6 +7,9 @@ every node may move.
 A step could be skipped forever around a cycle. To prevent that, every cycle must contain a *fully
 expanded* state, in which no step was skipped. The search expands states again until this is so.
 
+An endless run closes no cycle, and a search that a limit stops may have postponed any step. In both
+cases a `Rival` searches without reduction.
+
 Reduction may lengthen the path to a state that still has enabled steps. So a small search without
 reduction finally shortens the counterexamples to invariants.
 """
@@ -15,14 +18,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from weakref import proxy
 
 import numpy as np
 
+from roamcheck.checker.engines import DEEP_LEVELS
 from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.verdicts.verdict import Counterexample, Progress
 from roamcheck.model.interface import PropertyKind
 
 from . import cycle_candidates
+from .expand import MAX_STATES
 from .reconstruct import rebuild
 from .search import CompiledSearch
 from .storage.store import StoreError
@@ -32,6 +38,61 @@ SAMPLE_STATES = 5_000  # the size of the sample, which is rounded up to a whole 
 # below this.
 MAX_FULLY_EXPANDED_RATIO = 0.93
 MAX_SHORTENING_STATES = 100_000
+TURN_LEVELS = 64  # the levels of a deep reduced search between two turns of its rival
+# Once its rival has reached a limit, a reduced search with more levels is taken to be endless.
+MAX_LEVELS = 4_096
+
+
+class Rival:
+    """A search without reduction, which takes turns with a deep reduced search.
+
+    It is the `before_batch` callback of `reduced`. `search` is the unreduced search, which begins
+    at its first turn. `publish` reports that search's violations.
+    """
+
+    def __init__(
+        self,
+        reduced: CompiledSearch,
+        search: CompiledSearch,
+        publish: Callable[[CompiledSearch], None],
+    ) -> None:
+        self.reduced = proxy(reduced)  # a reference cycle would keep a discarded search in memory
+        self.search = search
+        self.publish = publish
+        self.levels = 0  # the levels that the reduced search has begun
+        self.is_stopped = False  # whether a limit, a violation or a failed step has ended `search`
+
+    def __call__(self, expanded: int, starts_level: bool) -> None:
+        """Take a turn if one is due. Raises StopSearch if the reduced search is of no more use."""
+        self.levels += starts_level
+        if not starts_level or self.levels < DEEP_LEVELS or self.levels % TURN_LEVELS:
+            return
+        self.reduced.drain()  # the two searches share their tables
+        # An endless run may lengthen a channel at each step, so its cost grows with the square of
+        # the levels.
+        self.advance(None, self.reduced.states + self.levels**2 // 4)
+        self.publish(self.search)
+        is_exhausted = not self.is_stopped and not self.search.frontier
+        is_endless = self.is_stopped and self.levels > (self.reduced.max_depth or MAX_LEVELS)
+        if is_exhausted or is_endless or is_decided(self.search):
+            raise StopSearch
+
+    def advance(
+        self, observe: Callable[[Progress], None] | None, states: int = MAX_STATES + 1
+    ) -> None:
+        """Continue the unreduced search until it ends, or has at least `states` states."""
+        try:
+            if not self.search.states:
+                self.search.initialize()
+            if not self.is_stopped:
+                self.search.run(observe, states)
+        except StopSearch:
+            self.is_stopped = True
+
+
+def is_decided(search: CompiledSearch) -> bool:
+    """Return whether a step has raised, or the search has traces at which it should stop."""
+    return search.failed is not None or (search.first and search.is_outcome_decided())
 
 
 def is_reduction_worthwhile(search: CompiledSearch) -> bool:
@@ -40,9 +101,10 @@ def is_reduction_worthwhile(search: CompiledSearch) -> bool:
     The sample consists of whole BFS levels, so that a resumed search makes the same decision.
     """
     search.initialize()
-    with suppress(StopSearch):  # a step raised; the real search will report it
+    search.max_depth = DEEP_LEVELS
+    with suppress(StopSearch):  # too deep, or a step raised, which the real search will report
         search.run(observe=None, states=SAMPLE_STATES)
-    # The search ended within the sample, so reducing it costs next to nothing.
+    # The search ended within the sample, or its levels are narrow. Reducing it costs little.
     if search.states < SAMPLE_STATES:
         return True
     # `full` marks the states in which the reduction pruned no step.

@@ -35,6 +35,9 @@ in turn.
 For a path to a quiescent state the second case is impossible, since T's node step would still
 change that state. All quiescent states are therefore found, at their true depth.
 
+All this holds only for a search that finishes. One that is stopped may have postponed any step from
+the start, so it covers no depth. `attempt.py` then leaves the verdict to the unreduced search.
+
 The argument does not cover liveness, state constraints or step constraints; see `is_reducible` in
 `checker/engines/__init__.py`.
 

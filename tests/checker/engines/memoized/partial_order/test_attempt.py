@@ -93,14 +93,14 @@ class TestSmallThreshold:
         stats = check(counters("branch")).stats
         assert (stats.states, stats.quiescent, stats.complete) == (28, 3, True)
 
-    def test_depth_limit_gives_a_partial_verdict(self):
+    def test_depth_limit_is_left_to_the_unreduced_search(self):
         stats = check(counters(), max_depth=10).stats
-        assert (stats.complete, stats.states, stats.reductions) == (False, 11, REDUCED)
+        assert (stats.complete, stats.depth, stats.reductions) == (False, 10, ())
 
-    def test_state_limit_gives_a_partial_verdict(self):
+    def test_state_limit_is_left_to_the_unreduced_search(self):
         nodes = {f"n{i}": Counter() for i in range(30)}
         stats = check(Network(nodes), max_states=120).stats
-        assert (stats.complete, stats.states, stats.reductions) == (False, 120, REDUCED)
+        assert (stats.complete, stats.states, stats.reductions) == (False, 120, ())
 
     @pytest.mark.parametrize("is_compiled", [False, True])
     @pytest.mark.parametrize(

@@ -242,7 +242,7 @@ def make_exploration(
     # Add the liveness counterexamples. `not_shortest` names the properties for which a shorter
     # counterexample may exist.
     not_shortest = cycles.liveness.merge_into(counterexamples)
-    checked_depth = last_whole_level(counts, is_at_max_depth=counts.depth == search.max_depth)
+    checked_depth = last_whole_level(counts, ends_at_level=search.is_at_limit())
     verdicts = decide_verdicts(
         model,
         counterexamples,

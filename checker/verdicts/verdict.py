@@ -265,15 +265,15 @@ def decide_verdicts(
     return {prop.name: verdict(prop) for prop in model.properties}
 
 
-def last_whole_level(counts: Counts, is_at_max_depth: bool, is_reduced: bool = False) -> int:
+def last_whole_level(counts: Counts, ends_at_level: bool, is_reduced: bool = False) -> int:
     """Return the depth up to which a stopped breadth-first search has found every state.
 
-    Only the limit on depth stops a search between two levels. Otherwise the deepest level may lack
-    states, and one of them may be a violation. With partial-order reduction, any level may.
+    `ends_at_level` says that it stopped between two levels, as at `max_depth`. Otherwise the
+    deepest level may lack a violating state. With partial-order reduction, any level may.
     """
     if is_reduced:
         return NO_DEPTH
-    return counts.depth if is_at_max_depth else counts.depth - 1
+    return counts.depth if ends_at_level else counts.depth - 1
 
 
 def checked_extent(states: int, checked_depth: int) -> str:

@@ -18,6 +18,7 @@ ADD_HEADER = "begin with a header that titles the two columns source and target"
 # must not match: a key in Base64 that ends with `=`, `host:80`, `5G`, and the hexadecimal `12db`.
 UNIT = r"[sm%]|dB|[kKMG]i?B|(?i:[mnuµμ]s|m?secs?|min|km|dbm|[kmg]?(hz|bps|bits?|b(its?)?/s))"
 ATTRIBUTE_OR_QUANTITY = re.compile(rf"\w ?= ?[^=]|(^|[:\s])[-+]?\d*[.,]?\d+ ?({UNIT})$")
+EXPONENT = re.compile(r"\d(\.\d+)?[eE]\+\d\d")  # as a spreadsheet may write a node's number
 # The line between the nodes and the links: `#` in Trivial Graph Format, or a heading.
 DIVIDER = re.compile(r"\W*[#%/]\W*$|\W.*\b(edge|link|arc|connection|from\W+to|source\W+t)", re.I)
 NODE_HEADING = re.compile(r"\W+(\d+ |the |list of )*(node|vertex|vertices)", re.I)
@@ -31,7 +32,8 @@ def refuse_odd_names(graph: nx.Graph[str], has_header: bool) -> None:
     enough = any if is_split else all
     spellings: dict[str, str] = {}
     for name in graph:
-        plain = unicodedata.normalize("NFKC", name).casefold().removesuffix(".0").rstrip(".")
+        plain = str(float(name)) if EXPONENT.fullmatch(name) else name
+        plain = unicodedata.normalize("NFKC", plain).casefold().removesuffix(".0").rstrip(".")
         if (other := spellings.setdefault(plain, name)) != name:
             raise ValueError(f"has {show(name)}, which may be {show(other)}; use one spelling")
         parts = re.split(r"[\s,|/:]+", name)

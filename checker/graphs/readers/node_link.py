@@ -7,6 +7,7 @@ node, and in whether a link gives the names of its ends or their positions in `n
 from __future__ import annotations
 
 import json
+import unicodedata
 from typing import Any
 
 import networkx as nx
@@ -81,4 +82,5 @@ def name_of(value: object, where: str) -> str:
     if type(value) not in (str, int, float):
         advice = f"a string, a number, or an object with one of the keys {', '.join(NAME_KEYS)}"
         raise ValueError(f"{where} has {show(value)} for a node; write {advice}")
-    return str(int(value) if isinstance(value, float) and value.is_integer() else value)
+    name = str(int(value) if isinstance(value, float) and value.is_integer() else value)
+    return unicodedata.normalize("NFC", name)  # JSON's escapes may spell an accent separately

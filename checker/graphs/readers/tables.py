@@ -25,12 +25,15 @@ from .size_limit import limit_nodes
 ARROW = " -> "
 ARROWS = re.compile(r"<?-+>|--|–|\s-\s")
 SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # by priority: cells may contain later separators
+CELL_ERROR = r"#(N/A|(REF|VALUE|DIV/0|NUM|NULL)!|NAME\?)"  # a spreadsheet's; it is no comment
 # Matches text to skip: comments, Excel's `sep=` line, and networkx's link attributes.
-SKIPPED = re.compile(r"""^\s*"?(#|%|//|sep=).*|\s(#|//)(?!\d)[^"]*$|\{('.*)?\}\s*(#.*)?$""")
+SKIPPED = re.compile(
+    rf"""^\s*"?(?!{CELL_ERROR})(#|%|//|sep=).*|\s(#|//)(?!\d)[^"]*$|\{{('.*)?\}}\s*(#.*)?$"""
+)
 ATTRIBUTE = re.compile(r"[{,] ?'([^']+)': ")  # an attribute's name, as networkx writes it
 # Matches a comment that may be the end of a name, as in `Rack #A` or `Rack # 2`.
 NAME_SUFFIX = re.compile(r" (#|//)([^\s#/]| (\w|\d+) *($|[,;|\t]))")
-NO_NAME = re.compile(r"^\W*$|[{};\t]|^[\[(]|[^:]:( |$)|,$")
+NO_NAME = re.compile(r"^\W*$|[{};\t]|^[\[(]|[^:]:( |$)|,$|" + CELL_ERROR)
 SEPARATOR_LINES = 1_000  # enough to tell a long file's separator
 LAYOUT_ROWS = 50_000  # kept in memory, to tell a header or a list of nodes from links
 

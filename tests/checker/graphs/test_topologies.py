@@ -66,6 +66,7 @@ def test_another_encoding_is_refused(read, text, encoding, tmp_path):
 def test_names_are_kept(read):
     assert [*read('"New York" sw-1.a')] == ["New York", "sw-1.a"]
     assert [*read("New York,Zu\u0308rich")] == ["New York", "Zürich"]
+    assert [*read('{"links": [{"source": "u\\u0308", "target": "ü"}]}')] == ["ü"]
     assert len(read("node1 node2\nnode2 node3")) == 3
     assert [*read(GML.replace('"c"', '"a"'))] == ["a (0)", "a (2)", "b"]
 
@@ -88,6 +89,8 @@ def test_names_are_kept(read):
         ("a,b,10 km\nc,d,5 km", "3 cells"),
         ("s1 s2\nh1 h2\nh2 h3", "may be a header"),
         ("from,to", "no nodes"),
+        ("from,to\n1,2\n#REF!,3", "for a name"),
+        ("1,2\n2.0E+00,3", "one spelling"),
         ("a: b\nb: c", "for a name"),
         ("a,b\nb,,5", "two names"),
         ("a -> b 5\nb -> c 3", "several nodes"),

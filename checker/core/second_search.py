@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.checker.verdicts.verdict import Holds
+from roamcheck.checker.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.compiler.faults.registry import opens_connections
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -61,9 +61,12 @@ def with_assumptions_tried(
     names = [*dict.fromkeys([*names, NO_EXCEPTION])]
     # Find all signs first, since one assumption's doubt may have the code of another's signs.
     trials = [Trial(each, each.signs(result.warnings), names) for each in ASSUMPTIONS]
+    misses_goal = any(isinstance(verdict, Unreachable) for verdict in result.verdicts.values())
     for trial in trials:
         if not any(relies_on(system, trial) for system in searched):
             result = replacing(result, trial, [])
+        elif misses_goal and trial.signs:
+            continue  # the check fails anyway, and the signs may say why the goal is out of reach
         elif is_accepted(trial, gate):
             # The verdict lists what it has accepted, so there must be a warning.
             if not trial.signs:

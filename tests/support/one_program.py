@@ -46,8 +46,8 @@ class OneProgram:
         path.write_text(self.source)
         return path
 
-    def check(self, folder):
-        return check(self.write(folder))
+    def check(self, folder, **options):
+        return check(self.write(folder), **options)
 
     def location(self, text):
         """Return the place of the last line that contains the text."""

@@ -125,8 +125,8 @@ def test_a_failure_after_a_jump_gets_a_trace_with_every_round():
 
 
 @pytest.mark.parametrize("limit", [timer, deadline, whole_seconds])
-def test_a_failure_that_only_a_jump_reaches_is_a_warning(limit):
-    result = gate(Poller(limit, 8640))
+def test_a_failure_that_only_a_jump_reaches_is_a_doubt(limit):
+    result = gate(Poller(limit, 8640), accept="distant-timer")
     assert result.ok
     (warning,) = result.warnings
     assert "is_right fails if the clock jumps ahead" in warning

@@ -78,7 +78,7 @@ def checked(program, **keywords):
         rows=3,
     ),
 )
-def test_one_bound_passes_a_strict_gate(settings, latency, states):
+def test_one_bound_leaves_no_doubt(settings, latency, states):
     result = checked(Counter(**settings), always=[few], eventually_always=[done], latency=latency)
     assert result.stats.states == states
     assert result.stats.bounds == f"{next(iter(settings))} of a"

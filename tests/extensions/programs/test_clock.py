@@ -40,6 +40,12 @@ def checked(name, max_states=600, **parameters):
     return check(load(f"{CLOCKS}:{name}", params=parameters), max_states=max_states)
 
 
+def stamped(use, **parameters):
+    """One of the model's uses calls `hash`, though only on a float."""
+    network = load(f"{CLOCKS}:stamps_once", params={"use": use, **parameters})
+    return check(network, max_states=600, accept="unstable-hash")
+
+
 def statuses(result):
     return {name: DISPLAYED.get(p.status, p.status) for name, p in result.properties.items()}
 
@@ -50,7 +56,7 @@ def warning(result, words):
 
 @pytest.mark.parametrize("use", sample(ABSOLUTE_USES, rows=2))
 def test_a_reading_that_shows_its_value_makes_the_absolute_time_count(use):
-    result = checked("stamps_once", use=use)
+    result = stamped(use)
     assert statuses(result) == {"is_called": "holds"}
     assert result.system.learned.runtime_settings["server", "level"] == 2
 
@@ -105,21 +111,21 @@ def test_the_rounding_errors_of_real_floats_do_not_alarm_the_audit():
 
 
 def test_dates_come_from_the_clock_only_during_a_check():
-    assert statuses(checked("stamps_once", use="today")) == {"is_called": "holds"}
+    assert statuses(stamped("today")) == {"is_called": "holds"}
     assert datetime.now().timestamp() == pytest.approx(time.time(), abs=60)
     assert date.today.__name__ == "today"
     assert type(vars(datetime)["now"]).__name__ == "classmethod_descriptor"
 
 
 def test_the_horizon_stops_an_idle_clock_whose_absolute_time_counts():
-    result = checked("stamps_once", use="int", tick=1, horizon=2)
-    assert statuses(result) == {"is_called": "holds"}
-    assert warning(result, "the clock of server stopped")
+    result = stamped("int", tick=1, horizon=2)
+    assert (result.exit_code, result.stats.complete) == (3, True)
+    assert warning(result, "the clock of server stopped").code == "clock-horizon"
     assert warning(result, "set clock_limit instead")
 
 
 def test_a_clock_limit_stops_an_idle_clock_without_a_warning():
-    result = checked("stamps_once", use="int", tick=1, clock_limit=2)
+    result = stamped("int", tick=1, clock_limit=2)
     assert result.ok
     assert not warning(result, "the clock of server stopped")
 
@@ -268,11 +274,11 @@ FIVE_SECONDS = {
 }
 
 
-def run(body, folder, **parts):
+def run(body, folder, accept=(), **parts):
     program = OneProgram(body, module=MODULE, **parts)
     if "'peer'" in body:
         program.source = program.source.replace("Subject()}", "Subject(), 'peer': Peer()}")
-    return check(program.write(folder), max_states=300)
+    return check(program.write(folder), max_states=300, accept=accept)
 
 
 @pytest.mark.parametrize("options", ["", "latency=1,"])
@@ -285,7 +291,7 @@ def test_a_timer_is_late_and_readings_differ(clock, options, tmp_path):
         await asyncio.sleep(5)
         assert limit < read() - sent < limit * 1.01 and read() > sent + limit
     """
-    result = run(body, tmp_path, members="horizon = 6", options=options)
+    result = run(body, tmp_path, "clock-horizon", members="horizon = 6", options=options)
     assert statuses(result) == {"as_expected": "holds"}
 
 
@@ -375,7 +381,7 @@ def test_only_a_use_that_can_notice_gets_the_warning_about_tick(use, is_absolute
         await asyncio.to_thread(int)  # it takes any time
         {use}
     """
-    result = run(body, tmp_path)
+    result = run(body, tmp_path, accept="coarse-clock")  # so no second search settles the warning
     assert result.ok
     assert bool(warning(result, "reads the clock")) == USES[use]
 

@@ -99,7 +99,8 @@ def checked(statements, folder, receiver="pass", **parts):
         program.source = program.source.replace("Subject()}", "Subject(), 'peer': Peer()}")
     if "'monitor'" in statements:
         program.source = program.source.replace("Subject()}", "Subject(), 'monitor': Monitor()}")
-    result = check(program.write(folder), max_states=300)
+    # With the doubt accepted, no second search settles it.
+    result = check(program.write(folder), max_states=300, accept="coarse-clock")
     assert result.ok
     return program, result
 

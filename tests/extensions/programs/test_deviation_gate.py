@@ -99,12 +99,11 @@ def test_a_goal_is_reached_or_unknown_and_hides_nothing_behind_it():
     assert result["in_order"].failed
 
 
-def test_a_premise_that_never_holds_fails_strict_mode():
+def test_a_premise_that_never_holds_is_a_doubt():
     model = network(leads_to=[(is_reversed, has_both)])
     natural = check(model, deviations=0)
-    assert natural.ok
-    assert not natural.passes_strict
-    assert check(model, deviations=1).passes_strict
+    assert (natural.exit_code, [each.code for each in natural.warnings]) == (3, ["vacuous"])
+    assert check(model, deviations=1).ok
 
 
 def test_termination_needs_executions_that_come_to_rest(monkeypatch):

@@ -174,7 +174,10 @@ def test_a_plain_node_iterates_a_set_in_every_order():
         def timeout(self, name):
             self.is_wrong = next(iter(self.options)) == 3
 
-    assert_needs(1, {"a": Picking(), "b": Script(serve)})
+    nodes = {"a": Picking(), "b": Script(serve)}
+    natural = explore(nodes, 0)
+    assert (natural.exit_code, [each.code for each in natural.warnings]) == (3, ["set-order"])
+    assert explore(nodes, 1)["right"].failed
 
 
 def test_a_level_is_counted_exactly_and_never_stored(monkeypatch):

@@ -232,7 +232,7 @@ def test_a_crash_loses_what_is_still_in_a_buffer(flush, tmp_path):
             {flush}
             await asyncio.Event().wait()
     """
-    assert program(body, options="crashes=1").check(tmp_path).ok
+    assert program(body, options="crashes=1, atomic_handlers=True").check(tmp_path).ok
 
 
 def test_an_exit_writes_what_is_still_in_a_buffer(tmp_path):
@@ -241,7 +241,9 @@ def test_an_exit_writes_what_is_still_in_a_buffer(tmp_path):
         self.file = open("x", "w")
         self.file.write("data")
     """
-    subject = program(body, members="exits_with_main = True", options="crashes=1")
+    subject = program(
+        body, members="exits_with_main = True", options="crashes=1, atomic_handlers=True"
+    )
     assert subject.check(tmp_path).ok
 
 

@@ -75,7 +75,7 @@ def test_an_exception_during_the_exit_counts(tmp_path):
 
 def test_stop_ends_the_process(tmp_path):
     body = "asyncio.get_running_loop().stop()\nawait asyncio.sleep(1)\nself.result = 1"
-    checked = OneProgram(body, "subject.result is None").check(tmp_path)
+    checked = OneProgram(body, "subject.result is None").check(tmp_path, accept="early-exit")
     assert checked.ok
     assert len(checked.warnings) == 1
 

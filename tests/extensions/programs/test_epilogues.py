@@ -103,16 +103,15 @@ def test_a_failure_beyond_the_calm_is_a_violation_without_jumps(work, seconds, p
     ("work", "words"), [(rotation, "before the timer of a"), (lease, "right fails if the clock")]
 )
 @pytest.mark.parametrize("options", sample([{}, {"latency": 0.1}], rows=1))
-def test_a_failure_that_is_out_of_reach_gets_a_warning(work, words, options):
+def test_a_failure_that_is_out_of_reach_is_a_doubt(work, words, options):
     result = gate(work, 86_400, **options)
-    assert result.ok
-    assert not result.passes_strict
-    assert any(words in text for text in result.warnings)
+    assert result.exit_code == 3
+    assert any(each.code == "distant-timer" and words in each for each in result.warnings)
 
 
 def test_a_clock_limit_leaves_the_failure_out(monkeypatch):
     monkeypatch.setattr(Looping, "clock_limit", 3_600)
-    assert gate(lease, 86_400).passes_strict
+    assert gate(lease, 86_400).ok
 
 
 @pytest.mark.parametrize(
@@ -122,9 +121,9 @@ def test_a_clock_limit_leaves_the_failure_out(monkeypatch):
         rows=1,
     ),
 )
-def test_correct_programs_pass_strictly(work, seconds):
+def test_correct_programs_pass(work, seconds):
     result = gate(work, seconds)
-    assert result.passes_strict
+    assert result.ok
     assert "the clock jumps ahead" in " ".join(result.heading())
 
 
@@ -136,5 +135,5 @@ def test_a_timer_that_short_jumps_cannot_reach_gets_a_warning():
 def test_a_librarys_timer_is_named(monkeypatch):
     monkeypatch.setattr(timers, "is_users", lambda functions: "rotation" not in functions[0])
     result = gate(rotation, 86_400)
-    assert result.passes_strict
+    assert result.ok
     assert "before a library's timer in a, at test_epilogues.py" in " ".join(result.heading())

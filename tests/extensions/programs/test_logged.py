@@ -154,7 +154,7 @@ def test_an_exception_that_the_user_catches_by_name_is_handled():
 def test_uvicorn():
     pytest.importorskip("uvicorn")
     result = check(served(Uvicorn(raise_key_error), 8000), deviations=0)
-    assert result.ok
+    assert result.exit_code == 3
     assert_warns(result)
 
 

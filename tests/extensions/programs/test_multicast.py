@@ -106,10 +106,10 @@ def test_a_datagram_follows_the_links(moves, expected):
 
 
 @pytest.mark.parametrize("links", [None, [], [("sender", "a")]], ids=str)
-def test_links_that_tcp_ignores_fail_a_strict_check(links):
+def test_links_that_tcp_ignores_are_a_doubt(links):
     network = replace(announcement(), links=links, transport="tcp")
-    assert check(network).ok
-    assert check(network, strict=True).ok == (not links)
+    assert check(network, accept="transport:broadcast").ok
+    assert check(network).ok == (not links)
 
 
 def test_the_natural_run_waits_for_a_late_member():

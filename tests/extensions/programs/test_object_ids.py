@@ -60,4 +60,5 @@ def test_deepcopy_and_tables_from_an_import_keep_working(tmp_path):
         other = copy.deepcopy(ring)
         self.result = other.next is other and NAMES[id(Ring)]
     """
-    assert OneProgram(body, "subject.result == 'ring'", module).check(tmp_path).ok
+    program = OneProgram(body, "subject.result == 'ring'", module)
+    assert program.check(tmp_path, accept="import-time-value:NAMES").ok

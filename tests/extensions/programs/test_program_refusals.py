@@ -135,7 +135,7 @@ def test_a_refusal_names_the_stub_that_missed_the_call(owner, tmp_path):
 
 def test_only_a_stub_that_is_never_called_gets_a_warning(tmp_path):
     stubs = 'stubs = {"os.urandom": lambda node, n: b"", "time.sleep": lambda node, s: None}'
-    result = OneProgram("time.sleep(1)", members=stubs).check(tmp_path)
+    result = OneProgram("time.sleep(1)", members=stubs).check(tmp_path, accept="unused-stub")
     assert result.ok
     [warning] = [text for text in result.warnings if "had no effect" in text]
     assert "'os.urandom'" in warning

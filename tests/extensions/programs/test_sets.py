@@ -144,7 +144,7 @@ class Waiter(Program):
 
 @pytest.mark.parametrize("method", ["completed", "tasks", "futures"])
 def test_tasks_and_futures_however_they_are_made(method):
-    result = check(Network({"node": Waiter(method)}, at_last=[all_ended]))
+    result = check(Network({"node": Waiter(method)}, at_last=[all_ended]), accept="set-order")
     assert {each.status for each in result.properties.values()} == {"holds"}
     assert (asyncio.Future, asyncio.Task) == (asyncio.futures.Future, asyncio.tasks.Task)
 

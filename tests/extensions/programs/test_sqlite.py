@@ -118,7 +118,8 @@ def test_a_log_survives_a_crash_but_is_not_in_a_copy(checked):
         self.db = connect("wal")
         self.result = total(sqlite3.connect(shutil.copy("db", "copy")))
     """
-    assert checked(body, "(total(subject.db), subject.result) == (10, 6)", options="crashes=1").ok
+    expected = "(total(subject.db), subject.result) == (10, 6)"
+    assert checked(body, expected, options="crashes=1, atomic_handlers=True").ok
 
 
 def test_unclosed_connections_and_cursors_leave_the_states_finite(checked):

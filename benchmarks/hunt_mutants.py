@@ -158,7 +158,9 @@ def _kill_candidates(mutant: Mutant) -> Iterator[tuple[str, str, str]]:
     scenarios = [name for name in bundled_scenarios() if not name.startswith("peers-")]
     for scenario, protocol in product(scenarios, protocols_of(mutant)):
         # Some mutants of the Phoenix protocols show only under readings that no preset has.
-        extra = EXTRA_READINGS if protocol in PHOENIX else ()
+        extra: tuple[str, ...] = EXTRA_READINGS if protocol in PHOENIX else ()
+        if mutant.module == "returns":  # only this reading looks at the routes of a returned PUB
+            extra += ("printed return-to=table",)
         for readings in (*NAMED_SETS, *extra):
             yield scenario, protocol, readings
 

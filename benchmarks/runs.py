@@ -37,7 +37,7 @@ def runs(times: int = 20) -> dict[str, dict[str, int]]:
     counts: dict[str, Counter[str]] = {protocol: Counter() for protocol in PROTOCOLS}
     for scenario in SCENARIOS:
         for protocol in PROTOCOLS:
-            system = load(scenario, protocol=protocol).on_sockets()
+            system = load(scenario, protocol=protocol, reading={"return-to": "table"}).on_sockets()
             with TemporaryDirectory() as folder:
                 configs = system.deployment.node_configs()
                 for record, validation in execute_runs(

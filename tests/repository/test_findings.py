@@ -217,6 +217,8 @@ def test_the_tables_have_the_three_statuses_and_the_mixtures_have_both_hop_tests
 def test_the_command_fails_as_written_and_passes_with_its_fix(finding, tmp_path):
     words = finding.command.split()[1:]
     assert roamcheck(*words, cwd=tmp_path).returncode == 1
+    if "hop-test=" in finding.fix:  # a reading takes only one value
+        words = finding.command.replace("--reading hop-test=listed", "").split()[1:]
     assert roamcheck(*words, *finding.fix.split(), cwd=tmp_path).returncode == 0
 
 

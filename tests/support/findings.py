@@ -56,7 +56,8 @@ class Finding:
 
     def fails(self, changes):
         name = self.settings["property"]
-        status = check(self.system(changes), properties=[name], first=True, audit=0)[name].status
+        result = check(self.system(changes), properties=[name], first=True, audit=0)
+        status = result.lenient[name].status  # a scenario need not call all of a variant's code
         assert status in ("holds", "violated")
         return status == "violated"
 

@@ -31,8 +31,9 @@ def full_channel(**options: Any) -> Run:
     )
     run.do("subscribe s1")
     slot = run.model.layout.index("b3→s1")
-    assert run.state[slot] == FOR_S1
-    run.state = (*run.state[:slot], (FOR_S1[0], Filters(()), FOR_S1[1]), *run.state[slot + 1 :])
+    first, second = run.state[slot]
+    assert (first.event, second.event) == ("e1", "e2")
+    run.state = (*run.state[:slot], (first, Filters(()), second), *run.state[slot + 1 :])
     return run
 
 

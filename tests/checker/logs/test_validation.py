@@ -28,13 +28,13 @@ LOGS = {
     ],
     "b2": [{"do": "joined", "by": "b3"}, {"do": "take", "from": "b3", "message": "BMIG 0"}],
     "b3": [
-        {"do": "take", "from": "b1", "message": {"kind": "PUB", "event": "e1", "sent_for": []}},
-        {"do": "take", "from": "b1", "message": {"kind": "PUB", "event": "e2", "sent_for": []}},
+        {"do": "take", "from": "b1", "message": {"kind": "PUB", "event": "e1", "sent_for": ["s3"]}},
+        {"do": "take", "from": "b1", "message": {"kind": "PUB", "event": "e2", "sent_for": ["s3"]}},
         {"do": "migrate", "to": "b2"},
     ],
     "s3": [
-        {"do": "take", "from": "b3", "message": {"kind": "PUB", "event": "e1", "sent_for": []}},
-        {"do": "take", "from": "b3", "message": {"kind": "PUB", "event": "e2", "sent_for": []}},
+        {"do": "take", "from": "b3", "message": {"kind": "PUB", "event": "e1", "sent_for": ["s3"]}},
+        {"do": "take", "from": "b3", "message": {"kind": "PUB", "event": "e2", "sent_for": ["s3"]}},
     ],
 }
 BMIG = {"kind": "BMIG", "children": [{"subscriber": "s3", "t": 1, "h": 1}], "others": []}
@@ -67,6 +67,15 @@ def validate(folder: Path, *args: str) -> tuple[int, str]:
     target = [] if "--of" in args else ["--of", "broker-migration-publish"]
     process = subprocess.run([*command, *target, *args], capture_output=True, text=True, timeout=60)
     return process.returncode, process.stdout + process.stderr
+
+
+def test_logs_whose_pubs_list_no_recipients_need_the_table_or_their_stored_scenario(logs: Write):
+    folder = logs()
+    for path in folder.glob("*.ndjson"):
+        path.write_text(path.read_text().replace('"sent_for": ["s3"]', '"sent_for": []'))
+    assert "yes, with --reading return-to=table" in validate(folder)[1]
+    (folder / "scenario.toml").write_text('[readings]\nreturn-to = "table"\n')
+    assert validate(folder)[0] == 0
 
 
 def test_validation_accepts_node_logs_without_a_global_order(logs: Write, tmp_path: Path) -> None:

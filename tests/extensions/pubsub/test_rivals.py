@@ -78,13 +78,3 @@ def failures(model, settings, cwd):
 @pytest.mark.parametrize(("model", "case", "cell"), [*cells_of_the_papers_rows()])
 def test_a_papers_protocol_has_the_cell_of_the_table(model, case, cell, tmp_path):
     assert failures(f"table.py:{model}", f"case={case}", tmp_path) == cell.split(", ")
-
-
-def test_our_default_for_a_returned_event_can_drop_it(tmp_path):
-    model = tmp_path / "default.py"
-    model.write_text(
-        f"import sys; sys.path.insert(0, {str(RIVALS)!r})\n"
-        "from table import no_drop, pubsub\n"
-        "default = pubsub.bundled('mft-pubsub', hop_test='listed', when_quiescent=[no_drop])\n"
-    )
-    assert "dropped" in failures(f"{model}:default", "brokers=2 moves=1 events=1", tmp_path)

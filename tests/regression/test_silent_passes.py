@@ -280,6 +280,12 @@ def test_a_model_in_which_nothing_happens_is_a_doubt(tmp_path, model, words):
     assert (code, "idle-network" in text) == (3, True), text
 
 
+@pytest.mark.parametrize("words", [("check",), ("check", "--deviations=1"), HUNT], ids=" ".join)
+def test_a_lone_program_may_do_everything_at_its_start(tmp_path, words):
+    code, text = run(tmp_path, WAITING.replace(', "b": Shy()', ""), *words)
+    assert code == 0, text
+
+
 def test_a_node_that_only_watches_its_links_is_not_idle():
     class Watcher(Node):
         is_cut = False

@@ -20,7 +20,7 @@ from random import Random
 from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle
+from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle, is_lone_program
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.checker.explorer.monitor import INVARIANTS
@@ -159,7 +159,7 @@ def sampled_run(
     called = result.model.properties if result.model and result.stats.transitions else ()
     judged = frozenset(p.name for p in called if p.kind in INVARIANTS and not p.vacuity_note)
     claims = hop_claims(system.network, builder.guards.texts, judged)
-    if builder.compiler is not None:
+    if builder.compiler is not None and not is_lone_program(system.network):
         claims[IDLE] = not is_idle(builder.compiler, has_steps=bool(result.stats.transitions))
     return SearchedRun(
         graph=graph,

@@ -151,9 +151,9 @@ def test_a_broker_cannot_keep_a_link_that_is_down(away):
         check(away, protocol=protocol)
 
 
-def test_a_broker_that_drops_a_subscription_fails_strict(away):
+def test_a_broker_that_drops_a_subscription_is_a_doubt(away):
     protocol = variant("mft-pubsub", on_link_down=lambda i, z, rules: i.without_entries(z))
-    result = check(away, protocol=protocol, properties=["no-phantom"], strict=True)
+    result = check(away, protocol=protocol, properties=["no-phantom"])
     assert not result.ok
     assert any("a broker drops a subscription" in text for text in result.warnings)
 

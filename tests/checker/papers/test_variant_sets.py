@@ -148,13 +148,13 @@ def test_an_executor_needs_no_source():
     assert ONE_ORDER in warning
 
 
-def test_a_check_keeps_its_exit_code_but_fails_strict():
+def test_a_check_doubts_a_set_that_it_iterates_in_one_order():
     loaded(FORWARDING)
     options = "check", "publisher-roams", "--protocol=mine.py"
     process = command(*options, "--json=-")
-    assert process.returncode == 0
+    assert process.returncode == 3
     assert "mine.py:9" in json.loads(process.stdout)["warnings"][0]
-    assert command(*options, "--strict").returncode == 3
+    assert command(*options, "--accept=set-order").returncode == 0
 
 
 def test_a_hunt_does_not_depend_on_the_hash_seed():

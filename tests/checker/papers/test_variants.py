@@ -60,8 +60,8 @@ def closer(function):
     return variant("mft-pubsub", replace={alg6_bmig.is_closer: function})
 
 
-def outcome(protocol, scenario=FAR):
-    result = roamcheck.check(roamcheck.load(scenario, protocol=protocol))
+def outcome(protocol, scenario=FAR, accept=()):
+    result = roamcheck.check(roamcheck.load(scenario, protocol=protocol), accept=accept)
     return result.ok, result.stats.states
 
 
@@ -220,7 +220,8 @@ def test_unedited_starter_behaves_as_the_original(module, tmp_path):
     file.write_text(starter(module))
     base = starter_base(module)
     scenario = FAR if "migrate" in PROTOCOLS[base].moves else "two-brokers-subscribe"
-    assert outcome(file, scenario) == outcome(base, scenario)
+    # The scenario does not call every algorithm.
+    assert outcome(file, scenario, accept="unused-function") == outcome(base, scenario)
 
 
 @pytest.mark.parametrize("module", ALGORITHMS)

@@ -41,9 +41,9 @@ def checked(name, max_states=600, **parameters):
 
 
 def stamped(use, **parameters):
-    """One of the model's uses calls `hash`, though only on a float."""
+    """The model has a call of `hash`, and a use that picks out the seconds asks for a tick."""
     network = load(f"{CLOCKS}:stamps_once", params={"use": use, **parameters})
-    return check(network, max_states=600, accept="unstable-hash")
+    return check(network, max_states=600, accept=["unstable-hash", "coarse-clock"])
 
 
 def statuses(result):

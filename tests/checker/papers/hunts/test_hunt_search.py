@@ -63,7 +63,8 @@ def write_variant(body, function="mftr_alg2_events.retain", parameters="i, e, s,
 
 def hunt(options):
     """Return the process and its JSON."""
-    process = command("search", "--brokers=2-4", "--json=out.json", "-v", *options.split())
+    brokers = [] if "--brokers" in options else ["--brokers=2-4"]
+    process = command("search", *brokers, "--json=out.json", "-v", *options.split())
     return process, json.loads(Path("out.json").read_text())
 
 

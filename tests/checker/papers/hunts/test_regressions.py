@@ -219,10 +219,10 @@ def test_a_variants_saved_scenario_does_not_pass_in_silence_without_it():
     [finding] = record["findings"]
     check = "check", finding["scenario"], "--property", "delivered"
     unnamed = command(*check)
-    assert unnamed.returncode == 0
+    assert unnamed.returncode == 3
     assert "only its base" in " ".join((unnamed.stdout + unnamed.stderr).split())
-    assert command(*check, "--strict").returncode == 3
-    assert command(*check, "--strict", "--protocol", "mft-pubsub").returncode == 0
+    assert command(*check, "--accept=other-protocol").returncode == 0
+    assert command(*check, "--protocol", "mft-pubsub").returncode == 0
     assert command(*check, "--protocol", "mine.py:dropping").returncode == 1
 
     replay = "replay", finding["trace"], "--protocol", "mine.py:same"
@@ -230,7 +230,8 @@ def test_a_variants_saved_scenario_does_not_pass_in_silence_without_it():
 
 
 def test_the_gate_passes_an_inherited_failure(roamcheck):
-    answer = roamcheck(**LOST, seed=5, examples=1, regressions=True).no_regressions()
+    unused = "unused-function:on_return"  # the one run fails before anyone returns
+    answer = roamcheck(**LOST, seed=5, examples=1, regressions=True, accept=unused).no_regressions()
     assert answer.result.inherited_runs == 1
     with pytest.raises(pytest.fail.Exception, match="regressions=True"):
         roamcheck(**LOST, seed=5, examples=1).no_regressions()

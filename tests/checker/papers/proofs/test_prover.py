@@ -381,7 +381,7 @@ def test_interrupted_prove_does_not_report_nothing_to_prove(protocol, monkeypatc
 
 def test_prove_reports_when_no_property_applies():
     process = roamcheck("prove", "simple-routing", "--property", "arrow")
-    assert process.returncode == 0
+    assert process.returncode == 3
     assert "nothing to prove" in process.stdout
 
 

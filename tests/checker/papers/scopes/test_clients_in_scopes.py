@@ -98,10 +98,10 @@ def test_the_publisher_stays_if_its_departure_changes_a_broker(drops, exit_code)
     assert [*result.scopes[0].refuted] == [Reduction.VISITS]
 
 
-def test_a_scope_that_closes_only_with_visits_warns():
+def test_a_scope_that_closes_only_with_visits_is_doubted():
     result = with_sessions(lambda count: count + 1, drops=None)
-    assert result.ok
-    assert not result.passes_strict
+    assert result.exit_code == 3
+    assert [each.label for each in result.warnings] == ["unsafe-reduction:visits"]
     assert "publisher" in result.warnings[0]
 
 

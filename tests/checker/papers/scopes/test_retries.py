@@ -68,7 +68,12 @@ RETRIES = [
     ),
     ("echo", CREDITS, {}, 0),
     ("false premise", ignoring_mig(lambda i, m: m.t == 800), {}, 3),
-    ("doubtful premise", ignoring_event(lambda s: len(s.received) == 100), {}, 0),
+    (
+        "doubtful premise",
+        ignoring_event(lambda s: len(s.received) == 100),
+        {"accept": "unsafe-reduction"},
+        0,
+    ),
     ("blocked publications", ignoring_event(lambda s: True), {}, 1),
 ]
 
@@ -90,4 +95,5 @@ def test_a_scope_is_searched_again(monkeypatch, reason, changes, options, exit_c
     protocol = roamcheck.variant("mft-pubsub-r", **changes)
     result = roamcheck.check(protocol=protocol, **scope | options)
     assert ({*reasons}, result.exit_code) == ({reason, None}, exit_code)
-    assert result.passes_strict == (exit_code == 0 and reason != "doubtful premise")
+    if exit_code == 0:
+        assert any(each.is_doubt for each in result.warnings) == (reason == "doubtful premise")

@@ -63,9 +63,9 @@ def test_a_pass_names_its_scopes_bounds_and_unfired_moves():
         ({"pending": 1, **LOSSY}, "no message is ever lost"),
     ],
 )
-def test_a_requested_move_that_never_fires_fails_strict(keywords, warning):
+def test_a_requested_move_that_never_fires_is_a_doubt(keywords, warning):
     result = roamcheck.check(protocol=REPAIR, brokers=1, **keywords)
-    assert (result.ok, result.passes_strict) == (True, False)
+    assert (result.exit_code, result.accepting_all().ok) == (3, True)
     assert warning in result.warnings[0]
 
 
@@ -194,7 +194,7 @@ def test_events_are_not_reused_if_their_past_or_their_names_matter(replaced):
     assert Reduction.EVENTS in result.scopes[0].refuted
 
 
-def test_an_event_that_is_never_forgotten_fails_strict():
+def test_an_event_that_is_never_forgotten_is_a_doubt():
     reading = {"replay": "since-timestamp"}
     result = roamcheck.check(protocol="phoenix", reading=reading, brokers=1, concurrent_moves=1)
     assert any("remembers an event in `histories`" in warning for warning in result.warnings)

@@ -68,16 +68,17 @@ def close(tmp_path):
 
 
 def why_refuted(result, reduction):
-    assert not result.passes_strict
-    if result.ok:
+    assert not result.ok
+    if result.accepting_all().ok:
         return next(text for text in result.warnings if reduction.value in text)
     return result.scopes[0].refuted[reduction]
 
 
 @pytest.mark.parametrize(("limit", "exit_code"), [(2, 3), (100, 0)])
-def test_a_use_without_a_witness_only_warns(close, limit, exit_code):
-    result = close(ON_EVENT.format(f"if len(s.received) == {limit}: after = s"))
-    assert (result.exit_code, result.passes_strict) == (exit_code, False)
+def test_only_a_use_without_a_witness_can_be_accepted(close, limit, exit_code):
+    source = ON_EVENT.format(f"if len(s.received) == {limit}: after = s")
+    assert close(source).exit_code == 3
+    assert close(source, accept="unsafe-reduction").exit_code == exit_code
 
 
 @pytest.mark.parametrize(
@@ -144,7 +145,7 @@ def test_a_use_of_a_name_is_seen(close, expression):
     ],
 )
 def test_a_harmless_use_of_events_closes(close, statement):
-    assert close(ON_EVENT.format(statement)).passes_strict
+    assert close(ON_EVENT.format(statement)).ok
 
 
 def test_a_record_that_a_variant_declares_closes(close):
@@ -160,13 +161,13 @@ class Careful(Subscriber):
 
 protocol = variant(BASE, subscriber=Careful)
 """
-    assert close(source, events=2).passes_strict
+    assert close(source, events=2).ok
 
 
 def test_names_may_sort_events_but_not_select_one(close):
     options = {"events": 2, "properties": ["no-duplicate"]}
-    assert close(ON_PUB.format("i.with_queue('s1', sorted({*queue}))"), **options).passes_strict
-    assert close(ON_PUB.format("i.with_queue('s1', [*{*queue}])"), **options).ok
+    assert close(ON_PUB.format("i.with_queue('s1', sorted({*queue}))"), **options).ok
+    assert close(ON_PUB.format("i.with_queue('s1', [*{*queue}])"), **options, accept="set-order").ok
     result = close(ON_PUB.format("i.with_queue('s1', sorted(queue)[:1])"), **options)
     assert "the order of the names" in why_refuted(result, Reduction.EVENTS)
 
@@ -199,7 +200,7 @@ def test_a_look_up_of_a_sequence_number_is_seen(close, condition):
     "condition", ["t in {0}", "len({t, i.number(s), 0, 1}) > LIMIT", "{(s, t): 8}[s, t] != 8"]
 )
 def test_a_table_of_sequence_numbers_closes(close, condition):
-    assert close(ON_MIG.format(condition)).passes_strict
+    assert close(ON_MIG.format(condition)).ok
 
 
 def test_a_look_up_of_a_frame_number_is_seen(close):
@@ -236,7 +237,7 @@ def test_only_custody_that_never_ends_gets_a_warning(close):
     options = {"brokers": 2, "reading": {"custody": "on"}, "max_states": None}
     leak = "protocol = variant(BASE, replace={custody.on_done: lambda i, z, m, rules: Reaction(i)})"
     assert "remembers an event in `custody`" in close(leak, **options).warnings[0]
-    assert roamcheck.check(protocol="mft-pubsub-r", concurrent_moves=1, **options).passes_strict
+    assert roamcheck.check(protocol="mft-pubsub-r", concurrent_moves=1, **options).ok
 
 
 @pytest.mark.parametrize(
@@ -266,4 +267,4 @@ protocol = variant(BASE, handlers={Mig: on_mig}, broker=Mine)
     texts = ["Mine.linked never ran", "this line of on_mig never ran"][:missed]
     assert [entry["text"] for entry in result.to_json()["unreached"]] == texts
     assert texts[0] in str(result)
-    assert result.passes_strict
+    assert result.ok

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import Network, Program, check, replay
+from roamcheck import ALL, Network, Program, check, replay
 from roamcheck.app.pages import export as pages
 from roamcheck.checker.counterexamples.presenter import export
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
@@ -425,6 +425,8 @@ def test_a_write_on_a_connection_that_has_ended_is_decoded():
 
 def test_the_greeting_of_redis_is_folded_with_the_handshake():
     class Server(Provider):
+        tcp_segment = ALL  # both ends take a read for a message
+
         async def serve(self, reader, writer):
             while data := await reader.read(99):
                 if b"GET" in data:

@@ -140,7 +140,7 @@ def test_a_crash_looks_like_an_end_of_file_or_a_reset():
 def test_a_partition_can_leave_a_reader_waiting_for_ever():
     async def listen(node):
         reader, node.writer = await asyncio.open_connection("server", 80)
-        return await reader.read(9)
+        return await reader.readexactly(5)
 
     assert_outcomes([b"hello", "TimeoutError", None], result, listen, greet, partitions=1)
 
@@ -293,7 +293,9 @@ async def never_accept(node):
 
 
 async def count_one_read(reader, writer):
-    return len(await reader.read(1 << 20))
+    """Read as a library does, so that only the sender splits."""
+    first = await reader.readexactly(1)
+    return len(first + reader._buffer)
 
 
 @pytest.mark.parametrize(
@@ -324,7 +326,8 @@ def test_only_one_write_is_split():
             yield data
 
     scripts = sending(b"ab", b"cd"), serving(reads)
-    assert_outcomes([[1], [2], [3]], log, *scripts, settings={"tcp_segment": 1})
+    # Beside that write, one read is cut short.
+    assert_outcomes([[1], [2], [3], [4]], log, *scripts, settings={"tcp_segment": 1})
 
 
 @pytest.mark.parametrize(("settings", "expected"), [({}, [3]), ({"tcp_segment": 1}, [1, 2, 3])])
@@ -475,7 +478,8 @@ def test_a_reset_may_cut_off_a_large_write(unread, expected):
         with socket.create_server(("", 80)) as listener:
             listener.setblocking(False)
             with (await loop.sock_accept(listener))[0] as sock:
-                await loop.sock_recv(sock, 3 - unread)
+                for _ in range(3 - unread):
+                    await loop.sock_recv(sock, 1)
                 await loop.sock_sendall(sock, b"x" * 3_000)
 
     async def fetch(node):

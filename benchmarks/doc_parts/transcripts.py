@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 from roamcheck.checker.questions.entries import Entry
-from roamcheck.checker.questions.question import PYTHON
+from roamcheck.checker.questions.question import COMMAND, PYTHON
 from support.commands import roamcheck
 
 from .tables import ROOT
@@ -43,14 +43,15 @@ def transcript(program: str, *arguments: str) -> str:
 
 
 def keyword_table() -> str:
-    """Return a row for each keyword, or several if the functions describe it differently."""
-    functions: dict[tuple[str, str], list[str]] = {}
+    """Return each function's keywords, and the meanings of those that no command's help has."""
+    rows = ["| Function | Keywords |", "|---|---|"]
+    without_flag = {}
     for verb in TABLED_FUNCTIONS:
-        for described in Entry(verb, PYTHON).help().items():
-            functions.setdefault(described, []).append(verb)
-    by_name = sorted(functions.items(), key=lambda item: item[0][0])
-    rows = (f"| `{name}` | {', '.join(verbs)} | {text} |" for (name, text), verbs in by_name)
-    return "\n".join(["| Keyword | Of | Meaning |", "|---|---|---|", *rows])
+        texts, flags = Entry(verb, PYTHON).help(), Entry(verb, COMMAND).options()
+        rows.append(f"| `{verb}` | {', '.join(f'`{name}`' for name in sorted(texts))} |")
+        without_flag |= {name: text for name, text in texts.items() if name not in flags}
+    meanings = (f"* `{name}` has no flag. {text}" for name, text in sorted(without_flag.items()))
+    return "\n".join([*rows, "", *meanings])
 
 
 def source_file(path: str) -> str:

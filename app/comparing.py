@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.questions.comparisons import Compare
 from roamcheck.checker.questions.sweeps import NO_SPARK
-from roamcheck.checker.support.storage.files import write_text
 from roamcheck.checker.support.storage.scratch import exclusive
+from roamcheck.checker.support.storage.writing import write_text
 
 from .sweep_setup import local_folder, require_extra
 

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from roamcheck.checker.probability.result import ProbabilityResult, ProbabilityTable
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 
 from .pages.probability_plot import draw_plot, require_plottable, varying_key
 

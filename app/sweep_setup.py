@@ -5,7 +5,7 @@ from pathlib import Path
 
 from roamcheck.checker.questions.sweeps import NO_SPARK
 from roamcheck.checker.support.extras import install_hint
-from roamcheck.checker.support.storage.files import require_writable_folder
+from roamcheck.checker.support.storage.writing import require_writable_folder
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.checker.sweeps.stores.locations import parse_location
 from roamcheck.nodes.errors import EngineSetupError, UsageError

@@ -20,7 +20,7 @@ from string import ascii_letters
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.support.extras import install_hint
-from roamcheck.checker.support.storage.files import write_bytes, write_text
+from roamcheck.checker.support.storage.writing import write_bytes, write_text
 from roamcheck.checker.support.text import escape_controls
 from roamcheck.nodes.errors import EngineSetupError
 

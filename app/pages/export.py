@@ -8,7 +8,8 @@ from pathlib import Path
 
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.papers.presenter.trace import PubSubPresenter
-from roamcheck.checker.support.storage.files import read_text, write_text
+from roamcheck.checker.support.storage.files import read_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.pubsub.wording import StoryPresenter
 
 from . import page, shiviz

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.probability.rates import Loss, rates_by_label
 from roamcheck.checker.probability.result import ProbabilityResult, ProbabilityTable
-from roamcheck.checker.support.storage.files import require_writable_file
+from roamcheck.checker.support.storage.writing import require_writable_file
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
 

@@ -32,7 +32,7 @@ from roamcheck.checker.core.system import System
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
 from roamcheck.checker.support.storage.filenames import log_file_name
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.checker.verdicts.exit_code import worst

@@ -26,7 +26,8 @@ from roamcheck.app.cli.terminal import report
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.checker.support.storage.filenames import log_file_name
-from roamcheck.checker.support.storage.files import FileError, require_writable_folder
+from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.writing import require_writable_folder
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.live import stub_names

@@ -29,7 +29,7 @@ from roamcheck.app.simulation import (
 )
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.questions.question import OfModel
-from roamcheck.checker.support.storage.files import require_writable_folder
+from roamcheck.checker.support.storage.writing import require_writable_folder
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.support.percentages import parse_rate

@@ -14,8 +14,9 @@ from itertools import pairwise, takewhile
 from pathlib import Path
 
 from roamcheck.checker.support.interrupts import defer_interrupts
-from roamcheck.checker.support.storage.files import FileError, write_text
+from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import encode_line, is_comment, parse_object
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
 VERDICTS = (ExitCode.HOLDS, ExitCode.VIOLATED, ExitCode.UNDECIDED)

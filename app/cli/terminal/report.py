@@ -16,8 +16,8 @@ from time import monotonic
 import click
 
 from roamcheck.checker.counterexamples.wording.closing import closing_lines
-from roamcheck.checker.support.storage.files import require_writable_file, write_text
 from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
+from roamcheck.checker.support.storage.writing import require_writable_file, write_text
 from roamcheck.checker.support.system_memory import resident
 from roamcheck.checker.support.text import escape_controls, format_table, text_width, wrap_lines
 from roamcheck.checker.verdicts.ending import Ending

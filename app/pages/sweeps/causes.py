@@ -26,7 +26,7 @@ from roamcheck.checker.papers.coverage.line_tags import (
     parse_citations,
 )
 from roamcheck.checker.support.html import escape
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.support.text import format_ranges, plural
 from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.report.wording import overview

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.app.pages.exhibits import Exhibit, Table, inline_svg, plot_text, write_exhibits
 from roamcheck.checker.papers.hunts.cost_wording import with_margin
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.sweeps.comparison.result import Comparison
 from roamcheck.nodes.errors import EngineSetupError
 

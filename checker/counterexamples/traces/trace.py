@@ -25,7 +25,7 @@ from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.counterexamples.wording.published import message_data, message_kind
 from roamcheck.checker.support.breakpoints import SkippedBreakpoints
 from roamcheck.checker.support.storage.filenames import TraceFiles
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.support.text import ITEM, wrap_lines
 from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.checker.verdicts.failures import INDENT, Cause, summarize

@@ -11,7 +11,8 @@ from roamcheck.model.support.format_versions import newer_version_problem
 from roamcheck.model.support.formats import UPGRADE_HINT
 from roamcheck.nodes.support.quoting import printable, show
 
-from .files import FileError, exists, read_text, write_text
+from .files import FileError, exists, read_text
+from .writing import write_text
 
 
 class NewerVersionError(FileError):

@@ -20,7 +20,7 @@ from roamcheck.checker.hunts.totals import HuntTotals
 from roamcheck.checker.papers.hunts.costs import estimate
 from roamcheck.checker.papers.variants.variant import is_variant_file
 from roamcheck.checker.support.storage.filenames import file_key, safe_stem
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.hunts.results import tally

@@ -16,7 +16,7 @@ from roamcheck import check, load, replay
 from roamcheck.app.pages import export, page
 from roamcheck.app.pages.server import serve
 from roamcheck.app.pages.sweeps import page as sweep_page
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
 from support.outside import find_program

@@ -28,7 +28,7 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.failures import format_error

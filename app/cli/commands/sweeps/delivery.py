@@ -12,7 +12,7 @@ from roamcheck.app.pages.figures import draw_sweep_figures
 from roamcheck.checker.counterexamples.wording.closing import outcome_lines
 from roamcheck.checker.questions.sweeps import NO_VERDICT
 from roamcheck.checker.support.facts import Fact
-from roamcheck.checker.support.storage.files import write_text
+from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.schema import shown_warnings

@@ -31,7 +31,8 @@ from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.interrupts import defer_interrupts
-from roamcheck.checker.support.storage.files import exists, require_writable_file, write_text
+from roamcheck.checker.support.storage.files import exists
+from roamcheck.checker.support.storage.writing import require_writable_file, write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.report.summaries.kinds import (

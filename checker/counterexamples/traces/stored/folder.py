@@ -7,8 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.support.storage.filenames import file_key, safe_stem
-from roamcheck.checker.support.storage.files import FileError, read_text, write_text
+from roamcheck.checker.support.storage.files import FileError, read_text
 from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
+from roamcheck.checker.support.storage.writing import write_text
 
 if TYPE_CHECKING:
     from roamcheck.checker.counterexamples.traces.trace import Trace

@@ -269,6 +269,10 @@ class Effects(ABC):
         """Return the result of `Node.choose`."""
         return options[self.pick(len(options))]
 
+    def departs(self, usual: str, unusual: str) -> bool:
+        """Choose between two labels, and return whether it is `unusual`. Traces show only that."""
+        return self.select([usual, unusual]) is unusual
+
     def sort_key(self, value: Any) -> Any:
         """Return a key that orders a set's members in the same way in every process."""
         return canonical(value)

@@ -22,7 +22,6 @@ from roamcheck.programs.runtime.fidelity import SHORT_READS, is_faithful
 from roamcheck.programs.runtime.frames import is_users, module_of
 from roamcheck.programs.runtime.precision import precision_of
 
-WHOLE_READ = "whole read"  # labels the default choice
 ONE_SHORT_READ = "at most one read of {} gets only half of what has arrived"
 REAL_READ = StreamReader.read
 # The methods in which asyncio's transport reads, and the protocol's method that gets the bytes.
@@ -45,7 +44,7 @@ def chosen_length(length: int, peer: Any) -> int:
         return length
     kernel.assume(ONE_SHORT_READ)
     half = length // 2
-    if effects.select([WHOLE_READ, f"read {half:,} of {length:,} bytes"]) is WHOLE_READ:
+    if not effects.departs("whole read", f"read {half:,} of {length:,} bytes"):
         return length
     kernel.has_short_read = True
     return half

@@ -34,7 +34,7 @@ def unexamined_text(seeds: Sequence[int]) -> str:
     """Name the seeds whose long bursts have failed, and the options that examine the first."""
     named = ", ".join(f"seed {seed}" for seed in seeds[:MAX_NAMED_SEEDS])
     more = ", …" if len(seeds) > MAX_NAMED_SEEDS else ""
-    advice = f"to examine one, add --seed {seeds[0]} --seeds 1"
+    advice = f"to examine one, run it alone with --seed {seeds[0]} --seeds 1"
     return f"{named}{more} failed in a long burst, not examined; {advice}"
 
 

@@ -140,7 +140,8 @@ def measured(phases, folder):
 
 
 def scoped(phases, folder):
-    return api.check(lambda graph: trade(phases, size=len(graph)), nodes=2, workers=1).exit_code
+    options = {"nodes": 2, "workers": 1, "accept": "partial-graph"}  # only the size matters
+    return api.check(lambda graph: trade(phases, size=len(graph)), **options).exit_code
 
 
 def validated(phases, folder):

@@ -1,4 +1,4 @@
-"""The command, Python, pytest, `sweep` and `report` give one answer in strict mode."""
+"""The command, Python, pytest, `sweep` and `report` give one answer."""
 
 import json
 import re

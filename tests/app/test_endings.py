@@ -24,8 +24,8 @@ RUNS = {
     f"{LOST_EVENT} --world both": (1, "FAILED"),
     f"check client-then-broker {REPAIR}": (0, "PASSED"),
     "check client-migration": (0, "PASSED"),
-    "check client-migration --strict": (3, "NOT PASSED"),
-    "check broker-migration --protocol phoenix": (0, "UNDECIDED"),
+    "check client-migration --property delivered": (3, "NOT PASSED"),
+    "check broker-migration --protocol phoenix": (3, "UNDECIDED"),
     "check examples/classes/phone.py": (1, "FAILED"),
     "check examples/two_phase_commit.py --max-states 20": (3, "UNDECIDED"),
     "check examples/programs/payment.py --deviations 0": (0, "PASSED"),
@@ -98,7 +98,7 @@ def test_a_pass_does_not_hide_a_model_that_was_refused(run):
 
 
 def test_the_command_after_a_refusal_passes(run):
-    command = closing(run("check client-migration --strict").stdout).command
+    command = closing(run("check client-migration --property delivered").stdout).command
     assert closing(roamcheck(*command[1:]).stdout).word == "PASSED"
 
 
@@ -157,13 +157,13 @@ def test_the_fixture_takes_each_advised_keyword():
 
 
 def test_a_passing_hunt_names_what_no_run_has_judged(run):
-    block = closing(run(f"hunt {REPAIR} --examples 1 --moves 1").stdout)
+    block = closing(run(f"hunt {REPAIR} --examples 1 --moves 1 --accept never-judged").stdout)
     assert block.word == "PASSED"
-    assert "unjudged delivered, eventual-delivery warnings" in block.text
+    assert "unjudged no-duplicate, delivered, eventual-delivery" in block.text
 
 
 def test_the_hunt_after_a_pass_keeps_its_readings(run):
     run("init --variant alg6 mine.py")
-    done = run("check client-migration --protocol mine.py --readings amended")
+    done = run("check broker-migration --protocol mine.py --readings amended")
     command = closing(done.stdout).command
     assert (command[1], command[-2:]) == ("hunt", ["--readings", "amended"])

@@ -63,13 +63,19 @@ def test_only_runs_without_loss_stand_beside_published_values(percent, tmp_path)
     assert len(axes.get_legend().texts) == (1 if percent else 2)
 
 
-@pytest.mark.parametrize("options", ["", "--losses=9", "--losses=0", "--radio=detected"])
+@pytest.mark.parametrize("options", ["", "--losses=0"])
 def test_a_simulation_that_cannot_lose_names_one_that_does(options, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
     words = f"simulate broker-migration-publish --protocol mft-pubsub-r --runs 3 {options}".split()
     reliable = roamcheck(*words, "--loss=90%")
     lossy = roamcheck(*advised(reliable))
-    assert (reliable.returncode, lossy.returncode, lossy.stderr) == (0, 1, "")
+    assert (reliable.returncode, lossy.returncode, lossy.stderr) == (2, 1, "")
+
+
+@pytest.mark.parametrize("option", ["--losses=9", "--radio=detected"])
+def test_a_budget_or_a_radio_alone_lets_a_simulation_lose(option):
+    words = "simulate broker-migration-publish --protocol mft-pubsub-r --runs 3 --loss=90%"
+    assert roamcheck(*words.split(), option).returncode == 1
 
 
 def test_a_hunt_names_the_sweep_that_takes_its_rate(tmp_path):

@@ -71,7 +71,9 @@ def no_waiting(monkeypatch, tmp_path):
 
 def run(kind, *options):
     model, command, _, _ = KINDS[kind]
-    return roamcheck(*command.split(), *([f"{FILE}:{model}"] if model else []), *options)
+    given = {option.partition("=")[0] for option in options}
+    words = [word for word in command.split() if word.partition("=")[0] not in given]
+    return roamcheck(*words, *([f"{FILE}:{model}"] if model else []), *options)
 
 
 def stopped(kind, stop, *options):

@@ -35,7 +35,7 @@ def test_the_web_service_charges_twice_and_another_process_replays_that(tmp_path
 
 
 @pytest.mark.slow
-def test_the_fixed_web_service_passes_a_strict_gate():
+def test_the_fixed_web_service_passes_the_gate():
     assert check(load(EXAMPLES / "checkout.py", params={"version": 2})).passes_strict
 
 

@@ -84,6 +84,8 @@ def ending_of(result: Comparison, question: Compare) -> Ending:
         alike += f" within {tried.max_states:,} states"
     # One scenario stands for each property.
     unpromised = {each.property: named(each) for each in reversed(result.unpromised)}
+    has_failed = result.verdict in ("mixed", "worse")
+    refused = () if has_failed else result.refused  # a break, and no doubt, is why it fails
     rows = [
         ("fixes", first_of([*map(named, result.fixed)])),
         ("breaks", first_of([*map(named, result.broken)])),
@@ -96,18 +98,17 @@ def ending_of(result: Comparison, question: Compare) -> Ending:
         ("the rest", alike),
         ("assumes", "; ".join(result.assumptions[:3])),
         ("accepted", ", ".join(result.accepted)),
-        ("warnings", ", ".join(result.refused)),
+        ("warnings", ", ".join(refused)),
         ("partial", f"{', '.join(result.unfinished)}; add --resume" if result.unfinished else ""),
         ("files", os.path.join(str(question.out), "compare.html, .csv, .tex, .pdf, .json")),
     ]
-    has_failed = result.verdict in ("mixed", "worse")
     return Ending(
         Word.of(result.exit_code, has_failed=has_failed, is_refused=result.verdict != "undecided"),
         result.headline,
         result.first_to_fail if result.failures.pairs else "",
         facts=[*(Fact(label, text) for label, text in rows if text), *details(result)],
         commands=[*next_commands(result, question)],
-        refused=result.refused,
+        refused=refused,
         exit_code=result.exit_code,
     )
 

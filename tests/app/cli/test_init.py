@@ -14,7 +14,6 @@ def test_commands_suggested_by_init_pass_then_find_a_replayable_bug(args, tmp_pa
         return roamcheck(*shlex.split(line)[1:], cwd=tmp_path)
 
     _, *commands = roamcheck("init", *args, cwd=tmp_path).stdout.splitlines()
-    assert all("--strict" in command for command in commands)
     correct, buggy = map(run, commands)
     assert (correct.returncode, correct.stderr, buggy.returncode) == (0, "", 1)
     assert run(shlex.join(closing(buggy.stdout).command)).returncode == 0
@@ -78,9 +77,8 @@ def test_help_leads_to_a_counterexample_in_an_asyncio_service(tmp_path):
 @pytest.mark.parametrize(
     "args", ["--example home_agent", "--example request", "--variant alg6", "--example frozen/raft"]
 )
-def test_suggested_check_is_strict_and_passes(args, tmp_path):
+def test_suggested_check_passes(args, tmp_path):
     command = roamcheck("init", *args.split(), cwd=tmp_path).stdout.splitlines()[1].split()
-    assert "--strict" in command
     assert roamcheck(*command[1:], cwd=tmp_path).returncode == 0
 
 

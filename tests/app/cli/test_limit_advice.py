@@ -21,7 +21,7 @@ def model({parameter}):
 def passed(folder, *words, limit=20, parameter="moves=2", bound="moves"):
     path = folder / "counter.py"
     path.write_text(MODEL.format(limit=limit, parameter=parameter, bound=bound))
-    done = roamcheck(*words, path, "--strict", "--workers=1")
+    done = roamcheck(*words, path, "--workers=1")
     assert done.returncode == 0
     return done.stdout
 
@@ -29,7 +29,6 @@ def passed(folder, *words, limit=20, parameter="moves=2", bound="moves"):
 @pytest.mark.parametrize("words", [["check"], ["hunt", "--examples=3"]])
 def test_the_advised_hunt_finds_the_bug_at_the_limit(words, tmp_path):
     _, *advice = shlex.split(passed(tmp_path, *words).splitlines()[-1])
-    assert "--strict" in advice
     assert roamcheck(*advice, "--workers=1", "--traces", tmp_path).returncode == 1
 
 

@@ -60,7 +60,7 @@ def text_and_records(line):
         (f"probability {RELAY} --max-states 1", "MEASURED", 3, "probability", 1),
         (f"probability {RELAY} --at-most 0.1", "PASSED", 0, "probability", 0),
         ("probability client-migration --world both --at-most 0", "FAILED", 1, "check", 1),
-        ("prove simple-routing --property arrow", "UNDECIDED", 0, "prove", 0),
+        ("prove simple-routing --property arrow", "UNDECIDED", 3, "prove", 3),
         pytest.param(
             "prove modular-2016 --property one-next-hop",
             "FAILED",
@@ -73,7 +73,7 @@ def text_and_records(line):
         ("prove --filters client-migration", "MEASURED", 0, "prove", 0),
         (ENUMERATE, "FAILED", 1, "replay", 0),
         (f"{ENUMERATE} --protocol mft-pubsub-r --at-most 2", "PASSED", 0, "hunt", 0),
-        (f"{ENUMERATE} --protocol simple-routing", "UNDECIDED", 0, "hunt", 0),
+        (f"{ENUMERATE} --protocol simple-routing", "UNDECIDED", 3, "hunt", 0),
         (f"{REACH} 'a BMIG of b4 is in flight when b3 migrates'", "PASSED", 0, "replay", 0),
         (f"{REACH} 'a BMIG of b3 is in flight when b4 migrates'", "FAILED", 1, "scenarios", 0),
         (COST, "MEASURED", 0, "hunt", 0),

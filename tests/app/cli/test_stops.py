@@ -39,8 +39,8 @@ def test_a_stop_keeps_the_verdict_the_record_and_the_trace(line, tmp_path, monke
 
 
 def test_a_stop_in_a_later_target_keeps_the_record_of_each(tmp_path):
-    line = "check client-migration client-then-broker --property delivered --json result.json"
-    assert roamcheck(*line.split(), cwd=tmp_path).returncode == 130
+    line = "check client-migration-publish client-then-broker --world ideal --property delivered"
+    assert roamcheck(*line.split(), "--json=result.json", cwd=tmp_path).returncode == 130
     records = map(json.loads, (tmp_path / "result.json").read_text().splitlines())
     verdicts = [each["properties"]["delivered"]["verdict"] for each in records]
     assert verdicts == ["holds", "violated"]

@@ -579,7 +579,7 @@ def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path
     [
         (["client-migration", "--examples", "50"], 3),
         (["hunt-far-move", "--property", "hop-count-exact", "--examples", "50"], 1),
-        (["broker-migration", "--protocol", "phoenix"], 0),  # not applicable
+        (["broker-migration", "--protocol", "phoenix"], 3),  # not applicable
         (["hunt-far-move", "nosuch", "--examples", "5"], 2),
     ],
 )

@@ -32,7 +32,7 @@ def network():
     fits = [left_fits, right_fits]
     return Network({"a": Tally()}, may=inputs, at_most=float("inf"), always=fits)
 """
-HUNT = "hunt", "tally.py", "--seeds", "9", "--workers", "1", "--json", "result.json"
+HUNT = "hunt", "tally.py", "--workers", "1", "--json", "result.json"
 ADVICE = "--seed 8 --seeds 1"
 
 
@@ -47,12 +47,12 @@ def record():
 
 
 def test_a_skipped_seed_is_named_and_its_property_does_not_pass():
-    done = command(*HUNT)
+    done = command(*HUNT, "--seeds", "9")
     properties = record()["properties"]
     assert (done.returncode, record()["unexamined_seeds"]) == (1, [8])
     assert properties["left_fits"]["verdict"] == "violated"
     assert properties["right_fits"]["verdict"] == "unknown"
-    assert f"add {ADVICE}" in " ".join(done.stdout.split())
+    assert f"run it alone with {ADVICE}" in " ".join(done.stdout.split())
 
 
 def test_the_advised_options_examine_the_skipped_seed():

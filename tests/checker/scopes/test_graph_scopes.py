@@ -106,10 +106,9 @@ def test_a_periodic_counter_closes_and_its_cycle_replays(tmp_path):
 
 
 def test_safety_is_doubtful_in_a_network_that_never_rests():
-    assert checked("beacons", kind="").passes_strict
+    assert checked("beacons", kind="").ok
     result = checked("beacons", kind="", flaw="echoes")
-    assert result.ok
-    assert not result.passes_strict
+    assert (result.exit_code, [each.code for each in result.doubts]) == (3, ["never-rests"])
 
 
 def test_a_scope_of_graphs_lists_what_was_accepted():
@@ -159,16 +158,18 @@ def one_scope(monkeypatch):
 
 @pytest.mark.usefixtures("one_scope")
 def test_the_scopes_of_a_hunt_start_connected():
-    result = hunt(f"{MODELS}:sociable", nodes=2, seconds=600, strategy="random")
+    result = hunt(
+        f"{MODELS}:sociable", nodes=2, seconds=600, strategy="random", accept="idle-network"
+    )
     assert result.ok
     assert result.warnings == (Shortfall.NO_STEP,)  # its nodes are silent
     assert [(each.graphs, each.is_closed) for each in result.scopes] == [(1, True)]
 
 
 @pytest.mark.usefixtures("one_scope")
-def test_a_hunt_only_warns_of_a_failure_beyond_at_most():
+def test_a_hunt_only_doubts_a_failure_beyond_at_most():
     result = hunt(f"{MODELS}:pokes", nodes=2, seconds=600, strategy="random")
-    assert result.ok
+    assert (result.exit_code, result.warnings[-1].label) == (3, "beyond-bound:low")
     assert "beyond the model's at_most=2" in result.warnings[-1]
 
 

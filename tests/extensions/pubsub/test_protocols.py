@@ -31,7 +31,8 @@ NO_SERVICE = {"no_loss", "service_resumes"}
     ],
 )
 def test_a_check_finds_exactly_the_failures(name, params, failures):
-    result = check(f"{MODELS}:{name}", params=SMALL | params)
+    accept = ["never-rests"] if "rests" in failures else []  # the doubt repeats that failure
+    result = check(f"{MODELS}:{name}", params=SMALL | params, accept=accept)
     assert {name for name, each in result.properties.items() if not each.ok} == failures
     assert failures or result.ok
 

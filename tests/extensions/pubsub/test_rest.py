@@ -167,7 +167,7 @@ def never(node: Waiting):
 @clocks
 def test_a_run_is_quiescent_once_every_timer_is_deferred(latency):
     network = partial(Network, {"a": Waiting()}, terminates=True, latency=latency)
-    assert hunt(network(), examples=3).exit_code == 0
+    assert hunt(network(), examples=3, accept="idle-network").exit_code == 0
     assert hunt(network(when_quiescent=[never]), examples=3).exit_code == 1
 
 

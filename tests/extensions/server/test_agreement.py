@@ -169,7 +169,7 @@ def test_values_sent_over_tcp_arrive_with_their_exact_types(tmp_path):
             return Comparer(self.count + 1)
 
     network = Network({"a": Sender(values), "reader": Comparer()})
-    assert check(network).ok
+    assert check(network, accept="set-order").ok  # `is_same` iterates over the frozenset
     ((ran, result),) = run(network, tmp_path)
     assert result.ok, result
     assert ran.steps == len(values)

@@ -238,7 +238,8 @@ def test_naming_the_transport_accepts_that_reconnects_do_not_overlap():
     def checked(**options):
         moves = [[LinkDown("s", "a"), LinkUp("s", "a"), GO]]
         network = radios(Sender(), moves=moves, eventually_always=[neighbours_hear], **options)
-        return check(network)
+        return check(network, accept="transport")  # so no second search settles the doubt
 
     assert any('an explicit transport="link"' in text for text in checked().warnings)
-    assert checked(transport="link").ok
+    stated = checked(transport="link")
+    assert (stated.ok, stated.warnings) == (True, ())

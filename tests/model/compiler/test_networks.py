@@ -396,7 +396,7 @@ class PeerTimerSender:
         (Network({"p": Lamp()}, always=[lit]), None),
         (
             Network({"a": PeerTimerSender(), "reader": Reader()}, always=[two_at_once]),
-            "timer of a for reader",
+            "two_at_once is violated if a timer fires while a message is in flight",
         ),
         (
             Network({"a": PeerTimerSender(), "reader": Reader()}, early=ALL, always=[two_at_once]),
@@ -407,7 +407,7 @@ class PeerTimerSender:
 def test_check_warns_when_the_model_limits_what_a_verdict_covers(
     net: Network, note: str | None
 ) -> None:
-    warnings = "\n".join(check(net).warnings)
+    warnings = "\n".join(each for each in check(net).warnings if each.code != "idle-network")
     assert (note in warnings) if note else not warnings
 
 

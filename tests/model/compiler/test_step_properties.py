@@ -325,7 +325,8 @@ def test_a_property_that_changes_its_arguments_harms_no_other():
         before.term = after.term = -5
         return True
 
-    result = check(fed(Server(), 1, 2, every_step=[meddles, term_rises]), accept="property-state")
+    network = fed(Server(), 1, 2, every_step=[meddles, term_rises])
+    result = check(network, accept=["property-state:meddles", "blind-property:meddles"])
     assert result.ok
 
 

@@ -86,11 +86,11 @@ def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path, options)
     assert from_data(as_data(scenario), "drawn").moves == scenario.moves
 
 
-def test_a_named_seed_keeps_its_scenarios_even_if_drawing_them_is_slow(tmp_path):
+def test_a_named_seed_keeps_its_scenarios_even_if_drawing_them_is_slow(tmp_path, tmp_path_factory):
     line = "--generate 5 --moves 2 --seed 1"
     _, scenarios = planned(tmp_path, line)
     with patch("roamcheck.app.cli.commands.papers.generation.QUICK_WORK", 0):
-        assert planned(tmp_path, f"{line} --out again")[1] == scenarios != []
+        assert planned(tmp_path_factory.mktemp("again"), line)[1] == scenarios != []
 
 
 def test_sweep_generates_partitions_and_merges_by_default(tmp_path):
@@ -99,13 +99,13 @@ def test_sweep_generates_partitions_and_merges_by_default(tmp_path):
     assert kinds_of(scenarios) == {"attach", "detach", "migrate", "link-down", "merge", "crash"}
 
 
-def test_sweep_generates_within_the_bounds(tmp_path):
+def test_sweep_generates_within_the_bounds(tmp_path, tmp_path_factory):
     line = "--generate 20 --seed 3 --brokers 5 --moves 2 --kinds link-down,merge --unordered"
     _, scenarios = planned(tmp_path, line)
     assert kinds_of(scenarios) == {"link-down", "merge"}
     assert {(len(item.brokers), len(item.moves)) for item in scenarios} == {(5, 3)}
     assert not any(move.after for item in scenarios for move in item.moves)
-    assert planned(tmp_path, f"{line} --out again")[1] == scenarios
+    assert planned(tmp_path_factory.mktemp("again"), line)[1] == scenarios
 
 
 @pytest.mark.parametrize(

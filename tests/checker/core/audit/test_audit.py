@@ -199,7 +199,8 @@ def changes_its_argument(n):
 @pytest.mark.parametrize("invariant", [is_natural, changes_its_argument])
 def test_legitimate_differences_raise_no_alarm(kind, invariant):
     moves = [Tell("n", "a"), Tell("n", "b"), Tell("n", "late"), [Crash("n"), Restart("n")]]
-    result = check(Network({"n": kind()}, moves=moves, always=[invariant]), audit=60)
+    network = Network({"n": kind()}, moves=moves, always=[invariant])
+    result = check(network, audit=60, accept="property-state:changes_its_argument")
     assert result.ok, result
     assert result.audit.steps > 20
 
@@ -219,7 +220,8 @@ def test_a_class_parameter_keeps_a_node_that_has_left_the_class():
     def is_young(worker: Worker):
         return worker.count < 9
 
-    result = check(Network({"n": Worker()}, moves=[Tell("n", "retire")], within=is_young))
+    network = Network({"n": Worker()}, moves=[Tell("n", "retire")], within=is_young)
+    result = check(network, accept="tight-bound")
     assert result.ok, result
     assert result.stats.states == 1
 

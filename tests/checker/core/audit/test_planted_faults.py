@@ -235,10 +235,11 @@ FAULTS = [
 @pytest.mark.parametrize("plant", FAULTS)
 def test_the_audit_alone_exposes_a_wrong_holds(plant):
     with pytest.MonkeyPatch.context() as patch:
-        assert check(plant(patch), audit=0).exit_code == 0
+        # A lost step may be a move, which then seems unused.
+        assert check(plant(patch), audit=0, accept="unused-move").exit_code == 0
     with pytest.MonkeyPatch.context() as patch:
         network = plant(patch)
-        result = check(network)
+        result = check(network, accept="unused-move")
     assert result.exit_code == 3
     assert result.audit.disagreement is not None
     assert check(network).exit_code == 1

@@ -65,11 +65,13 @@ COMMANDS = {
 
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("mode", ["deaf", "flaps", "listens"])
-def test_beacons_get_a_warning_unless_the_property_holds_throughout(command, mode):
+def test_beacons_get_a_doubt_unless_the_property_holds_throughout(command, mode):
     result = COMMANDS[command](mode)
-    assert result.exit_code == 0
     assert warned(result) == ([] if mode == "listens" else ["agree"])
-    assert mode == "listens" or not result.passes_strict
+    doubts = {each.code for each in result.warnings if each.is_doubt}
+    if mode == "listens":  # with a latency, no run of the hunt is ever quiescent
+        assert doubts == ({"never-judged"} if command == "timed hunt" else set())
+    assert (result.exit_code, result.accepting_all().ok) == (3 if doubts else 0, True)
 
 
 @pytest.mark.parametrize("command", COMMANDS)

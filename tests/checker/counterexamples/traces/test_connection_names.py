@@ -178,6 +178,7 @@ def test_tcp_is_advised_only_to_a_network_that_can_use_it(options, is_advised):
 
     moves = [[Walk("a", "b", "c"), Walk("a", "c", "b"), Tell("a", "done")]]
     nodes = dict.fromkeys("abc", Quiet())
-    result = check(Network(nodes, [("a", "b")], moves, always=[anything], **options))
-    (warning,) = (text for text in result.warnings if "overlapping reconnects" in text)
-    assert ('transport="tcp"' in warning) == is_advised
+    network = Network(nodes, [("a", "b")], moves, always=[anything], **options)
+    result = check(network, accept="transport")  # so no second search settles the doubt
+    assert any('use transport="tcp"' in text for text in result.warnings) == is_advised
+    assert ("a link returns only after" in " ".join(str(result).split())) != is_advised

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from roamcheck import ALL, Network, Node, RoamcheckWarning, Tell, check, replay, search, simulate
+from roamcheck import ALL, Network, Node, Tell, check, replay, search, simulate
 from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.checker.counterexamples.presenter import export
@@ -210,21 +210,20 @@ def anything(a):
     return bool(a)
 
 
-def repeated_dials(connections=1):
+def repeated_dials(**options):
     nodes = {"a": Dialler(), "b": Listener()}
     moves = [Tell("a", "first"), Tell("a", "second")]
-    return Network(nodes, [], moves, transport="tcp", connections=connections, always=[anything])
+    return Network(nodes, [], moves, transport="tcp", always=[anything], **options)
 
 
 @pytest.mark.parametrize("engine", ["tabled", "reference"])
-def test_a_dropped_dial_is_reported_but_does_not_fail_a_strict_check(engine):
-    result = check(repeated_dials(), engine=engine, strict=True)
+def test_a_dropped_dial_that_is_accepted_is_reported(engine):
+    result = check(repeated_dials(), engine=engine, accept="dropped-dial")
     assert result["anything"].ok
     record = result.to_json()
     (warning,) = record["warnings"]
     assert "a dial of a to b was dropped" in warning
     assert "Network(connections=2)" in warning
-    assert "were dropped" in record["fault_model"][-1]
     assert "at most 1 dialled per peer" in str(result)
 
 
@@ -237,12 +236,11 @@ def test_a_random_search_reports_a_dropped_dial():
 
 @pytest.mark.parametrize(("connections", "limit"), [(2, "at most 2"), (ALL, "any number")])
 def test_dials_within_the_limit_get_no_warning(connections, limit):
-    result = check(repeated_dials(connections))
+    result = check(repeated_dials(connections=connections))
     assert not result.warnings
     assert f"{limit} dialled per peer" in str(result)
 
 
-def test_a_dropped_dial_fails_no_test_in_which_warnings_are_errors(roamcheck):
-    with warnings.catch_warnings(record=True, action="error") as caught:
-        roamcheck(repeated_dials()).holds()
-    assert [warning.category for warning in caught] == [RoamcheckWarning]
+def test_a_harmless_dropped_dial_fails_no_test_in_which_warnings_are_errors(roamcheck):
+    with warnings.catch_warnings(action="error"):
+        assert roamcheck(repeated_dials()).holds().result.warnings == ()

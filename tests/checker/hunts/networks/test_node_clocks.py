@@ -20,6 +20,7 @@ from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.scheduler.driver import Driver
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
 from roamcheck.checker.hunts.networks.scheduler.limits import Limits
+from roamcheck.model.network import TIME_LIMIT
 from roamcheck.nodes.errors import ModelError
 from support.tables import sample
 
@@ -159,7 +160,8 @@ def test_a_suspicion_names_the_limit_that_clears_it(kind):
     assert verdict.suspected
     assert "time_limit" in verdict.reason
     assert hunt(gates, limit=600, **params).ok
-    assert hunt(gates, **params).ok  # without a stated limit, an idle network waits for days
+    # Without a stated limit, an idle network waits for days.
+    assert hunt(gates, limit=TIME_LIMIT, **params).ok
 
 
 @pytest.mark.parametrize("guards", [None, "guarded"])

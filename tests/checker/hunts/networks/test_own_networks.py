@@ -64,7 +64,7 @@ def test_trace_replays_and_suggested_check_fails():
     assert command(*finding["check"][1:]).returncode == 1
 
 
-def test_pass_is_strict_and_suggests_no_graphs():
+def test_pass_has_no_doubt_and_suggests_no_graphs():
     done = command("hunt", "relays.py", "--set=at_most=2", "--examples=3", "--strict")
     assert (done.returncode, done.stderr) == (0, "")
     assert "the model's own network of 4 nodes" in done.stdout

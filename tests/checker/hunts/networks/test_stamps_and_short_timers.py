@@ -117,7 +117,7 @@ def test_a_reading_that_meets_no_clock_of_the_model_gives_no_warning(imported, s
     assert not stamps(search(imported(parts).model))
 
 
-def test_a_stamp_fails_a_strict_hunt_even_if_the_clock_is_rarely_read(imported):
+def test_a_stamp_fails_a_hunt_even_if_the_clock_is_rarely_read(imported):
     file = imported(
         {"message": "Bundle()", "read": "if self.seen: self.now = time.time()"}
     ).__file__

@@ -85,7 +85,7 @@ def test_the_seed_of_a_goal_reaches_it_again():
         ({"a": []}, {Shortfall.SILENT_GROUP, Shortfall.NO_STEP}),
     ],
 )
-def test_an_offline_root_fails_a_strict_hunt(offline, expected):
+def test_an_offline_root_fails_a_hunt(offline, expected):
     result = hunt({}, graph=offline | TOWN, examples=2)
     assert {*result.warnings} == expected
     assert not result.passes_strict

@@ -84,7 +84,9 @@ def few_runs(monkeypatch, tmp_path):
 
 
 def compare(protocol, *words):
-    return roamcheck("compare", protocol, "--out=out", *FLAGS, *words)
+    given = {word.partition("=")[0] for word in words}
+    flags = [flag for flag in FLAGS if flag.partition("=")[0] not in given]
+    return roamcheck("compare", protocol, "--out=out", *flags, *words)
 
 
 def record():
@@ -97,6 +99,7 @@ def test_doing_nothing_breaks_scenarios_whose_traces_replay(monkeypatch):
     assert done.returncode == 1
     assert roamcheck(*record()["broken"][0]["replay"]).returncode == 0
     lines = done.stdout.splitlines()
+    assert any(line.startswith("FAILED  drops is") for line in lines)  # and names no doubt
     assert len(lines) < 24
     assert all(len(line) <= 80 for line in lines if "help:" not in line)
 

@@ -257,10 +257,10 @@ def test_other_kinds_of_sweep_refuse_a_list_in_python():
 
 
 @pytest.mark.parametrize("kind", [{"concurrent_moves": 1}, {"generate": 1}], ids=str)
-def test_other_kinds_of_sweep_keep_the_last_value_of_a_repeated_flag(kind):
-    flags = {"out": "d", "brokers": ("9", "2-3"), "kinds": ("merge", "migrate,link-down")}
-    question = ask("sweep", [], flags | kind)
-    assert (question.brokers, question.kinds) == (range(2, 4), "migrate,link-down")
+@pytest.mark.parametrize("repeated", [{"brokers": ("9", "2-3")}, {"kinds": ("merge", "migrate")}])
+def test_other_kinds_of_sweep_refuse_a_repeated_flag(kind, repeated):
+    with pytest.raises(UsageError, match="takes one value"):
+        ask("sweep", [], {"out": "d", "brokers": ("2",)} | repeated | kind)
 
 
 @pytest.mark.parametrize("kind", ["--kinds=client-move", "--loss=0.1 --events=2"])

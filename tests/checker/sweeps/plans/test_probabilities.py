@@ -79,7 +79,7 @@ def test_report_has_the_probabilities_and_the_errors(tmp_path):
     assert "copies=x" in result.stderr
     assert "<td>0.25</td>" in (tmp_path / "page.html").read_text(encoding="utf-8")
     for option in ("--figures", "--traces", "--model"):
-        refused = roamcheck("report", "out", "--master=none", option, "repeating")
+        refused = roamcheck("report", "out", "--master=none", "--html=p.html", option, "repeating")
         assert refused.returncode == 2
         assert f"{option} does not apply" in refused.stderr
 

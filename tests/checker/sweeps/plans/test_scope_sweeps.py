@@ -94,7 +94,8 @@ def test_failure_has_a_scenario_a_trace_and_a_picture():
 
 
 def test_failure_of_a_mutant_has_only_a_scenario():
-    code, record = as_json(*SWEEP, f"--mutant={MUTANT}", "--filters=2", "--brokers=1")
+    sweep = [word.replace("--brokers=1-2", "--brokers=1") for word in SWEEP]
+    code, record = as_json(*sweep, f"--mutant={MUTANT}", "--filters=2")
     assert code == 1
     assert {path.suffix for path in Path("out/findings").iterdir()} == {".toml"}
     assert record["causes"][0]["trace"] is None

@@ -10,7 +10,6 @@ from roamcheck import Inject, Network, Node, Walk
 from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.long_runs import MORE_ROUNDS, MOST_ROUNDS, rounds_of
-from roamcheck.checker.verdicts.gate import Gate
 from support.commands import roamcheck as command
 from support.probes import network_of
 
@@ -108,7 +107,7 @@ def short_hunts(monkeypatch):
 def assert_never_judged(result):
     warning = result.warnings[0]
     [name] = result
-    assert Gate().is_serious(warning)
+    assert (result.exit_code, warning.is_doubt) == (3, True)
     assert result.system.label(name) in warning
     assert result.outcome_json()["judged_runs"] == {name: 0}
     assert "never judged" in str(result[name].verdict)
@@ -194,7 +193,7 @@ class Doubter(Node):
 
 
 @pytest.mark.parametrize(("doubts", "passes"), [(10, True), (10**9, False)])
-def test_a_lapse_that_each_round_repairs_fails_a_strict_hunt(doubts, passes):
+def test_a_lapse_that_each_round_repairs_is_a_doubt(doubts, passes):
     def is_sure(node: Doubter):
         return node.is_sure
 
@@ -202,15 +201,15 @@ def test_a_lapse_that_each_round_repairs_fails_a_strict_hunt(doubts, passes):
         return Network({n: Doubter(doubts) for n in graph}, graph, eventually_always=[is_sure])
 
     result = api.hunt(model, nodes=2, examples=1, seed=SEEDS[MORE_ROUNDS], strategy="swarm")
-    assert (result.exit_code, result.passes_strict) == (0, passes)
+    assert result.exit_code == (0 if passes else 3)
 
 
-def test_a_property_that_was_never_judged_fails_a_strict_test(roamcheck):
+def test_a_property_that_was_never_judged_fails_a_test(roamcheck):
     with pytest.warns(api.RoamcheckWarning, match="never judged"):
-        roamcheck(beacons, nodes=2, examples=1).holds()
+        roamcheck(beacons, nodes=2, examples=1, strict=False).holds()
     failure = pytest.raises(pytest.fail.Exception, match="anything was never judged")
     with pytest.warns(api.RoamcheckWarning), failure:
-        roamcheck(beacons, nodes=2, examples=1, strict=True).holds()
+        roamcheck(beacons, nodes=2, examples=1).holds()
 
 
 def test_a_sweep_and_its_report_name_what_no_seed_has_judged(tmp_path):

@@ -74,13 +74,13 @@ def sweep(folder, words, seeds):
 CASES = {  # the options, the seeds, the exit code, and the codes of the warnings to accept
     "clean": (network("clean"), 2, 0, []),
     "parked": (network("parked"), 13, 3, ["unused-move"]),
-    "endless": (network("endless"), 2, 3, ["unfinished-run"]),
+    "endless": (network("endless"), 2, 3, ["unfinished-run", "never-judged"]),
     "untriggered": (network("untriggered"), 2, 3, ["never-judged"]),
     "unreached": (network("unreached"), 2, 3, []),
     "restless": (network("restless"), 2, 3, []),
     "violated": (network("violated"), 1, 1, []),
     "brokers": (BROKERS, 12, 0, []),
-    "busy-brokers": ([*BROKERS, "--steps=12"], 6, 3, ["unfinished-run"]),
+    "busy-brokers": ([*BROKERS, "--steps=12"], 6, 3, ["unfinished-run", *["never-judged"] * 6]),
 }
 
 
@@ -103,12 +103,14 @@ def test_all_three_agree_and_their_advice_works(case, tmp_path):
 def test_a_run_that_was_cut_off_is_not_counted_as_judged():
     result = api.hunt(protocol="mft-pubsub-r", brokers=2, steps=30, examples=10, strategy="swarm")
     assert 0 < result.unfinished_runs == 10 - result.judged_runs["eventual-quiescence"]
-    assert (result.ok, result.passes_strict, result.has_judged_nothing) == (False, False, False)
+    assert (result.exit_code, result.warnings[0].code) == (3, "unfinished-run")
 
 
-def test_a_hunt_that_never_rests_has_judged_nothing():
-    result = api.hunt(model, params={"case": "restless"}, nodes=2, steps=40, examples=2)
-    assert result.has_judged_nothing
+def test_a_hunt_that_never_rests_cannot_be_accepted():
+    result = api.hunt(
+        model, params={"case": "restless"}, nodes=2, steps=40, examples=2, strict=False
+    )
+    assert (result.exit_code, result.restless_runs) == (3, 2)
 
 
 def test_missing_seeds_and_old_rows_never_pass(tmp_path):

@@ -18,8 +18,8 @@ from roamcheck.checker.counterexamples.wording.closing import closing_text
 from roamcheck.checker.counterexamples.wording.keywords import as_keywords
 from roamcheck.checker.support.facts import Fact, detail, labelled
 from roamcheck.checker.support.html import html_table
+from roamcheck.checker.support.text_tables import format_table
 from roamcheck.checker.support.text import (
-    format_table,
     plural,
     text_width,
     without_lists,

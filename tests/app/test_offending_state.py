@@ -5,7 +5,8 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import Inject, Network, Node, Walk, check
-from roamcheck.checker.counterexamples.wording.shortening import abridged, format_change
+from roamcheck.checker.counterexamples.wording.edits import format_change
+from roamcheck.checker.counterexamples.wording.shortening import abridged
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 

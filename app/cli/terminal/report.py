@@ -19,7 +19,7 @@ from roamcheck.checker.counterexamples.wording.closing import closing_lines
 from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
 from roamcheck.checker.support.storage.writing import require_writable_file, write_text
 from roamcheck.checker.support.system_memory import resident
-from roamcheck.checker.support.text import escape_controls, format_table, text_width, wrap_lines
+from roamcheck.checker.support.text import escape_controls, text_width, wrap_lines
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.errors import UsageError
@@ -297,6 +297,7 @@ def property_table(
     columns: Sequence[str], rows: Sequence[Sequence[str]], paths: Sequence[Path | None]
 ) -> None:
     """Print a row for each property, and below it the path of its trace, if any."""
+    from roamcheck.checker.support.text_tables import format_table  # most checks print none
 
     def style(cell: str) -> str:
         # A verdict may be followed by the length of its trace.
@@ -317,4 +318,6 @@ def table(columns: Sequence[str], rows: Iterable[Sequence[str]], wraps: bool = T
     if wraps:
         property_table(columns, padded, ())
     else:
+        from roamcheck.checker.support.text_tables import format_table
+
         say("\n".join(format_table(columns, padded, sys.maxsize)))

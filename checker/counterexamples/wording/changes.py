@@ -137,7 +137,7 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
     def replacement(was: Any, now: Any) -> str:
         if is_stored:
             return f"{show(was)} → {show(now)}"
-        from .shortening import format_change  # only a trace needs it
+        from .edits import format_change  # only a trace needs it
 
         return format_change(show(was), show(now))
 

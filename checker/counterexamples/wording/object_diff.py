@@ -22,7 +22,8 @@ from roamcheck.nodes.snapshot import Snapshot
 
 from .paths import PathText, diff_paths
 from .readable import ReadablePrinter, printer_of, running_timers
-from .shortening import abridged, format_change
+from .edits import format_change
+from .shortening import abridged
 
 ABSENT = object()
 # A shared object's home is in the holder with the lowest rank: a dict before an object.

@@ -18,13 +18,13 @@ from roamcheck.checker.counterexamples.wording.closing import closing_text
 from roamcheck.checker.counterexamples.wording.keywords import as_keywords
 from roamcheck.checker.support.facts import Fact, detail, labelled
 from roamcheck.checker.support.html import html_table
-from roamcheck.checker.support.text_tables import format_table
 from roamcheck.checker.support.text import (
     plural,
     text_width,
     without_lists,
     wrap_lines,
 )
+from roamcheck.checker.support.text_tables import format_table
 from roamcheck.checker.verdicts.audit_report import Audit
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst

@@ -5,9 +5,8 @@ from __future__ import annotations
 import os
 import re
 import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
-from itertools import zip_longest
 from textwrap import wrap
 
 ITEM = "  - "  # begins a line of a list

@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-import os
-import re
-import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 from itertools import zip_longest
-from textwrap import wrap
 
 from .text import escape_controls, wrap_words
 
@@ -95,5 +90,3 @@ def _column_widths(table: Sequence[Sequence[str]], width: int) -> list[int]:
             break
         widths[max(shrinkable, key=widths.__getitem__)] -= 1
     return widths
-
-

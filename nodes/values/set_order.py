@@ -5,11 +5,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
-from typing import Any, TypeVar
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from roamcheck.nodes.analysis.origins import format_places
-from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.support.class_caches import on_forget
@@ -25,7 +24,7 @@ from .identity import (
     is_standard,
     node_identity,
 )
-from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
+from .sets import CHOICE_SETS, PLAIN_SETS
 
 MAX_CACHED_VIEWS = 10_000
 SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else use a list"

@@ -7,29 +7,17 @@ each schedule, in depth-first order. Stored traces number the results in that or
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Hashable, Iterator
 from typing import Any, TypeVar
 
-from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import ACTIVE
-from roamcheck.nodes.support.class_caches import on_forget
-from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
-from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .identity import (
-    MUTABLE,
-    SCALARS,
-    SET,
-    attributes,
     identity,
-    is_standard,
-    node_identity,
 )
-from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
-
 from .set_order import note_sampled
+from .sets import ORDERS, SetOrders
 
 T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
@@ -177,5 +165,3 @@ def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
                 note_sampled(enumeration.places())
                 break
     return result
-
-

@@ -5,15 +5,12 @@ Like `shortening.py`, these functions take texts and not objects.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterator, Sequence
-from itertools import groupby
+from collections.abc import Iterator, Sequence
 
 from roamcheck.checker.support.text import plural
 
 from .paths import MAX_VALUE, format_replacement
 from .readable import bracketed
-
 from .shortening import KEYWORD, abridged
 
 MAX_EDITS = 4  # the most groups of added or removed items that are shown for one change

@@ -20,9 +20,9 @@ from roamcheck.nodes.objects.forms import MAPPING, OBJECT, OPAQUE, SEQUENCE, TUP
 from roamcheck.nodes.objects.text import MAX_DEPTH, is_link, is_record
 from roamcheck.nodes.snapshot import Snapshot
 
+from .edits import format_change
 from .paths import PathText, diff_paths
 from .readable import ReadablePrinter, printer_of, running_timers
-from .edits import format_change
 from .shortening import abridged
 
 ABSENT = object()

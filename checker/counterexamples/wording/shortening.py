@@ -11,9 +11,6 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 
-from roamcheck.checker.support.text import plural
-
-from .paths import MAX_VALUE, format_replacement
 from .readable import bracketed
 
 Rank = Callable[[str], int]  # scores the importance of an item; 0 is the default and the lowest
@@ -74,5 +71,3 @@ def with_gaps(items: Sequence[str], kept: dict[int, str]) -> Iterator[str]:
             yield from (kept[index] for index in run)
         else:
             yield f"… {len([*run]):,} more" if is_complete else "…"
-
-

@@ -36,8 +36,13 @@ from roamcheck.nodes.values.identity import (
     node_identity,
     referents,
 )
-from roamcheck.nodes.values.set_order import convert_sets, note_sampled, order_error
-from roamcheck.nodes.values.set_schedules import MAX_ORDERS, Schedule
+from roamcheck.nodes.values.set_order import (
+    MAX_ORDERS,
+    Schedule,
+    convert_sets,
+    note_sampled,
+    order_error,
+)
 from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 
 from .answers import format_outcomes, parse_outcomes, require_hashable

@@ -11,8 +11,7 @@ from functools import partial
 from typing import Any, Generic, NamedTuple
 
 from .identity import MUTABLE, SET, identity, memoize, node_identity
-from .set_order import MAX_CACHED_VIEWS, convert_sets, order_error
-from .set_schedules import Enumeration, Schedule, T
+from .set_order import MAX_CACHED_VIEWS, Enumeration, Schedule, T, convert_sets, order_error
 from .sets import CHOICE_SETS, PLAIN_SETS
 
 

@@ -1,14 +1,17 @@
-"""Replace the sets in a value by views, and word the warnings and errors about set orders.
+"""Enumerate the orders in which a call of the user's code may iterate over its sets.
 
-`set_schedules.py` chooses the orders in which the views iterate. It loads on first use.
+Python's set order is arbitrary, so a check must cover every order. The call, such as a property or
+a handler of an immutable node, gets views whose order a `Schedule` controls. It is run once for
+each schedule, in depth-first order. Stored traces number the results in that order.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
+from typing import Any, TypeVar
 
 from roamcheck.nodes.analysis.origins import format_places
+from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.support.class_caches import on_forget
@@ -24,10 +27,132 @@ from .identity import (
     is_standard,
     node_identity,
 )
-from .sets import CHOICE_SETS, PLAIN_SETS
+from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
 
+T = TypeVar("T")
+MAX_ORDERS = 120  # all orders of five members
 MAX_CACHED_VIEWS = 10_000
 SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else use a list"
+
+
+class Schedule(SetOrders):
+    """The iteration orders of all sets in one run of a call.
+
+    Whenever a loop needs a member, the next entry of `choices` is its index among the remaining
+    members. Once `choices` is used up, the index is 0. The members start out sorted, rotated left
+    by `rotation`, and reversed if `is_reversed`. Equal sets share an order, unless
+    `separates_equal`.
+    """
+
+    def __init__(
+        self,
+        choices: tuple[int, ...] = (),
+        rotation: int = 0,
+        is_reversed: bool = False,
+        separates_equal: bool = False,
+        is_property: bool = False,
+    ) -> None:
+        super().__init__()
+        self.choices = choices
+        self.rotation = rotation
+        self.is_reversed = is_reversed
+        self.separates_equal = separates_equal
+        self.is_property = is_property
+        self.widths: list[int] = []  # the number of options at each choice
+        # Maps the address of a derived set, such as `a | b`, to that set and the address of the
+        # input set that it came from.
+        self.origins: dict[int, tuple[Any, int]] = {}
+        self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
+
+    def run(self, call: Callable[[], T]) -> T:
+        """Return `call()`, during which all views iterate as this schedule says."""
+        token = ORDERS.set(self)
+        try:
+            return call()
+        finally:
+            ORDERS.reset(token)
+
+    def pick_order(self, count: int) -> int:
+        position = len(self.widths)
+        self.widths.append(count)
+        return self.choices[position] % count if position < len(self.choices) else 0
+
+    def sort_key(self, member: Any) -> str:
+        return identity(member)
+
+    def origin(self, source: Any) -> int:
+        return self.origins[id(source)][1] if id(source) in self.origins else id(source)
+
+    def on_derived(self, result: Any, source: Any) -> None:
+        # Record where `result` came from, so that repeating the operation gives the same order.
+        self.origins[id(result)] = result, self.origin(source)
+
+    def key(self, source: Any, members: list[Any]) -> Hashable:
+        key = identity(source), self.origin(source)
+        self.iterated.add(key)
+        return key if self.separates_equal else key[0]
+
+    def arrange(self, members: list[Any]) -> tuple[list[Any], list[Any]]:
+        start = self.rotation % len(members)
+        rotated = members[start:] + members[:start]
+        return [], rotated[::-1] if self.is_reversed else rotated
+
+    def only_broadcasts(self) -> bool:
+        return all(usage is Usage.BROADCAST for _, usage, _ in self.loops)
+
+    def variant(self, choices: tuple[int, ...] = (), **keywords: Any) -> Schedule:
+        """Return a new schedule with other choices, keeping `separates_equal` and `is_property`."""
+        return Schedule(
+            choices, separates_equal=self.separates_equal, is_property=self.is_property, **keywords
+        )
+
+    def successor(self) -> Schedule | None:
+        """Return the next schedule in depth-first order, once this one has run."""
+        taken = (*self.choices, *(0,) * len(self.widths))
+        for depth in reversed(range(len(self.widths))):
+            # Advance the last choice that has an untried option. Later choices start again from 0.
+            if taken[depth] + 1 < self.widths[depth]:
+                return self.variant((*taken[:depth], taken[depth] + 1))
+        return None
+
+
+class Enumeration:
+    """An iterable of the schedules that follow `first`. Run each before taking the next.
+
+    If there are more than MAX_ORDERS, only a sample is yielded, and `is_complete` stays false.
+    """
+
+    def __init__(self, first: Schedule) -> None:
+        self.schedules = [first]
+        self.is_complete = False
+
+    def __iter__(self) -> Iterator[Schedule]:
+        first = self.schedules[0]
+        size = max(first.widths, default=0)  # of the largest set that was iterated
+        while (schedule := self.schedules[-1].successor()) is not None:
+            if len(self.schedules) > max(MAX_ORDERS, size):
+                break
+            self.schedules.append(schedule)
+            yield schedule
+        else:
+            self.is_complete = True
+            return
+        # Add each rotation, forwards and backwards, so that each member leads once.
+        for rotation in range(size):
+            for is_reversed in (False, True):
+                self.schedules.append(first.variant(rotation=rotation, is_reversed=is_reversed))
+                yield self.schedules[-1]
+        # Warn of untried orders only for loops of unknown effect. If a call like `max` or a
+        # broadcast depends on the order, the sampled orders already reveal that.
+        note_sampled(self.places({Usage.UNKNOWN}))
+
+    def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
+        """Return "file:line" of the loops that needed a set order, filtered by `usages`."""
+        return {where for each in self.schedules for where, use, _ in each.loops if use in usages}
+
+    def met_equal_sets(self) -> bool:
+        """Return whether two sets of the input shared an order only because they are equal."""
+        return any(len(each.iterated) > len(each.orders) for each in self.schedules)
 
 
 class AgreeingOrders(CodedWarning):
@@ -102,6 +227,30 @@ def property_view(name: str, node: Any) -> Any:
 
 property_views: dict[tuple[str, str], Any] = {}
 on_forget(property_views.clear)
+
+
+def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
+    """Evaluate the property `call` under different set orders, and return one result.
+
+    If the orders disagree, `seeks_true` chooses the result:
+
+    * True: return True.
+    * False: return a result other than True.
+    * None: return the first result, and record a warning.
+    """
+    first = Schedule(separates_equal=True, is_property=True)
+    result = first.run(call)
+    if first.widths and (result is True) is not seeks_true:
+        enumeration = Enumeration(first)
+        for schedule in enumeration:
+            if ((other := schedule.run(call)) is True) is not (result is True):
+                if (guards := ACTIVE.value) is not None:
+                    guards.deciding_sets |= enumeration.places()
+                if seeks_true is not None:
+                    return other
+                note_sampled(enumeration.places())
+                break
+    return result
 
 
 def order_error(where: object, reason: str) -> ModelError:

@@ -15,6 +15,7 @@ from roamcheck.model.runtime.log import NodeConfig
 
 from .auth import accept
 from .link_node import LinkNode
+from .listener import open_listener, start_accepting
 from .node import SocketNode
 from .peers_file import Address
 from .tcp_node import TcpNode
@@ -35,7 +36,7 @@ def start(configs: Mapping[str, NodeConfig], secret: bytes | None = None) -> dic
     read_end, write_end = os.pipe()  # never written; the children wait for end of file
     addresses: dict[str, Address] = {}
     for name, config in configs.items():
-        listener = socket.create_server(LOOPBACK)
+        listener = open_listener(LOOPBACK, secret)
         get_context("fork").Process(
             target=run_child,
             args=(name, config, secret, listener, read_end, write_end),
@@ -52,7 +53,7 @@ def start_tasks(
     """Start each node as a task in this process, and return their listening addresses."""
     addresses: dict[str, Address] = {}
     for name, config in configs.items():
-        listener = socket.create_server(LOOPBACK)
+        listener = open_listener(LOOPBACK, secret)
         addresses[name] = listener.getsockname()
         TASKS.add(asyncio.ensure_future(serve(make_node(name, config, secret), listener)))
     return addresses
@@ -89,8 +90,8 @@ async def serve(node: SocketNode, listener: socket.socket) -> None:
     loop.set_exception_handler(
         lambda _, context: node.report_failure(context.get("exception") or context["message"])
     )
-    server = await loop.create_server(
-        lambda: accept(node.new_connection(), node.secret), sock=listener
+    server = await start_accepting(
+        listener, node.secret, lambda: accept(node.new_connection(), node.secret)
     )
     try:
         await loop.create_future()

@@ -32,17 +32,18 @@ from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.live import stub_names
 from roamcheck.model.runtime.log import NodeConfig
-from roamcheck.nodes.errors import ModelError, RoamcheckError, UsageError
+from roamcheck.nodes.errors import ModelError, RoamcheckError
 from roamcheck.nodes.guards.barrier import uncontained
-from roamcheck.server.broker.peers import is_loopback, read_peers
+from roamcheck.server.broker.peers import read_peers
 from roamcheck.server.broker.service import BrokerService
+from roamcheck.server.listener import open_listener, require_secret
 from roamcheck.server.node import SocketNode
 from roamcheck.server.peers_file import Address, format_address, read_addresses
 from roamcheck.server.processes import make_node
 from roamcheck.server.processes import serve as listen
-from roamcheck.server.secret import VARIABLE, read_secret
+from roamcheck.server.secret import read_secret
 from roamcheck.server.standalone import manage_links
-from roamcheck.server.wire import json_line, socket_error_text
+from roamcheck.server.wire import json_line
 from roamcheck.spec.readings import REPAIRED
 
 STUBS = click.option(
@@ -122,7 +123,7 @@ def serve(
             reject_newer_log(path)
             require_writable_folder(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
-        listener = open_listener(addresses[node])
+        listener = open_listener(addresses[node], server.secret)
         # Open the log only after the port: a second process for this node fails before it can write
         # to the same file.
         journal = None if path is None else RequiredLog(server, path)
@@ -148,13 +149,9 @@ def serve_broker(
         peers = read_peers(peers_file)
         secret = read_secret(secret_file)
         host, port = peers.address(name)
-        for broker, (other_host, _) in peers.addresses.items():
-            if secret is None and not is_loopback(other_host):
-                raise UsageError(
-                    f"{broker} is not on loopback, so a secret is required;"
-                    f" use --secret-file or {VARIABLE}"
-                )
-        listener = open_listener((host, port))
+        for address in peers.addresses.values():  # the broker also dials its parent
+            require_secret(address, secret)
+        listener = open_listener((host, port), secret)
         lines.add({"node": name, "at": [host, port]})
         lines.close()
     except RoamcheckError as error:
@@ -220,17 +217,6 @@ class RequiredLog:
             self.node.journal = None
             text = f"{self.writer.path}: cannot write the log: {error.strerror}"
             sys.exit(refuse(FileError(text)))
-
-
-def open_listener(address: Address) -> socket.socket:
-    """Return a listening socket. Raises FileError."""
-    try:
-        # An address is (host, port), and only an IPv6 host contains a colon.
-        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
-        return socket.create_server(address, family=family)
-    except OSError as error:
-        reason = socket_error_text(error)
-        raise FileError(f"{format_address(address)}: cannot listen there: {reason}") from None
 
 
 def serve_until_signal(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import ipaddress
 from dataclasses import dataclass
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
@@ -75,11 +74,3 @@ def parse_parents(table: Any, brokers: list[str]) -> dict[str, str]:
     except CycleError as error:
         raise ValueError(f"parents: {', '.join(error.args[1])} is a cycle") from None
     return dict.fromkeys(others, root) | table
-
-
-def is_loopback(host: str) -> bool:
-    """Return whether `host` is certain to be a loopback address, without resolving it."""
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"

@@ -20,6 +20,7 @@ from .sweep_setup import local_folder, require_extra
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.comparison.result import Comparison
+from roamcheck.nodes.support.masking import masked
 
 LOG = logging.getLogger("roamcheck")
 
@@ -32,7 +33,7 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
     deadline = monotonic() + (question.seconds or inf)
     out = local_folder("--out", os.fspath(question.out or ""))
     assert out is not None
-    require_extra(str(out), on_spark=question.master != NO_SPARK)
+    require_extra(str(out), on_spark=question.on_spark)
     # These modules need the optional dependencies that `require_extra` has just checked.
     from roamcheck.checker.sweeps.comparison.stages import Stages
     from roamcheck.checker.sweeps.comparison.verdict import judge
@@ -52,7 +53,8 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
         readings=question.readings,
         scenarios=[os.fspath(each) for each in targets if each != "none"],
     )
-    with sweep_session(question.master, question.conf or {}) as stages.session, exclusive(out):
+    master = question.master if question.on_spark else NO_SPARK
+    with sweep_session(master, question.conf or {}) as stages.session, exclusive(out):
         stages.claim(question.resume)
         is_interrupted = False
         try:
@@ -62,6 +64,6 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
         except (SparkJobError, OSError, MemoryError) as error:  # the stored rows still count
             LOG.warning("error: the comparison ended early: %s", str(error) or type(error).__name__)
         result = judge(stages, question.gate, is_interrupted)
-        write_text(out / "compare.json", json.dumps(result.to_json(), indent=1) + "\n")
+        write_text(out / "compare.json", masked(json.dumps(result.to_json(), indent=1)) + "\n")
         write_files(result, out)
     return result

@@ -12,7 +12,7 @@ import shlex
 import struct
 import subprocess
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
 from shutil import which
@@ -20,6 +20,8 @@ from time import monotonic, sleep
 
 from roamcheck.checker.support.extras import install_hint
 from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.storage.files import FileError, read_text
+from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.errors import EngineSetupError
 
 MIN_JAVA_VERSION = 17  # required by Spark 4
@@ -52,7 +54,8 @@ class Site:
     """The configuration of a Spark installation."""
 
     environment: Mapping[str, str]  # this process's variables, after spark-env.sh has run
-    defaults_text: str = ""  # of spark-defaults.conf
+    defaults_text: str = ""  # of spark-defaults.conf, or of the file that replaces it
+    options: Mapping[str, str] = field(default_factory=dict)  # see `SubmitArgs.passed`
 
     @property
     def properties(self) -> dict[str, str]:
@@ -63,8 +66,12 @@ class Site:
         return {key: value.strip() for key, value in entries}
 
 
-def read_site() -> Site:
-    """Run spark-env.sh and read spark-defaults.conf, if they exist. Raises EngineSetupError."""
+def read_site(options: Mapping[str, str] | None = None) -> Site:
+    """Run spark-env.sh and read spark-defaults.conf, if they exist. Raises EngineSetupError.
+
+    `options` are those of spark-submit. Among them, `--properties-file` replaces the defaults.
+    """
+    options = options or {}
     environment = {"SPARK_HOME": str(spark_home()), **os.environ}
     folder = environment.get("SPARK_CONF_DIR") or f"{environment['SPARK_HOME']}/conf"
     environment |= {"SPARK_CONF_DIR": folder, "SPARK_ENV_LOADED": "1"}  # Spark must not rerun it
@@ -78,7 +85,14 @@ def read_site() -> Site:
                 raise ValueError(f"exited with code {run.returncode}")
             environment = dict(re.findall(r"([^\0=]+)=([^\0]*)", os.fsdecode(run.stdout)))
         path = Path(environment.get("SPARK_CONF_DIR", folder), "spark-defaults.conf")
-        return Site(environment, path.read_text("utf-8", "replace") if path.is_file() else "")
+        text = path.read_text("utf-8", "replace") if path.is_file() else ""
+        if "--properties-file" in options:
+            path = Path(options["--properties-file"])
+            kept = text if "--load-spark-defaults" in options else ""
+            text = f"{kept}\n{read_text(str(path))}"
+        return Site(environment, text, options)
+    except FileError as error:
+        raise EngineSetupError(f"--properties-file {error}") from None
     except (OSError, ValueError) as error:
         raise EngineSetupError(f"{path}: {getattr(error, 'strerror', None) or error}") from None
 
@@ -142,6 +156,7 @@ class Gateway:
         environment = launch_environment(site, scratch, fast_start)
         environment["_PYSPARK_DRIVER_CONN_INFO_PATH"] = str(connection_file)
         arguments = [part for item in properties.items() for part in ("--conf", "=".join(item))]
+        arguments += [word for option in site.options.items() for word in option if word]
         if "spark.remote" in site.properties:  # drop it: Spark refuses it along with a master
             text = re.sub(r"(?m)^[ \t]*spark\.remote(?=[\s=:])", "unused", site.defaults_text)
             (scratch / "defaults.conf").write_text(text, encoding="utf-8")
@@ -185,7 +200,7 @@ class Gateway:
         relevant = [line for line in lines if line and not re.match(NOISE, line)]
         errors = [line for line in relevant if re.match("Exception|Error|Caused by|ERROR", line)]
         # If no line is marked as an error, any remaining line will do.
-        return next(iter(errors or relevant), "")[:300]
+        return truncate(next(iter(errors or relevant), ""), 300)
 
     def stop(self) -> None:
         """Stop the JVM and wait for it to exit."""

@@ -12,6 +12,7 @@ import threading
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 from urllib.parse import urlsplit
@@ -23,9 +24,11 @@ from roamcheck.checker.support.storage.scratch import scratch
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.nodes.errors import EngineSetupError, UsageError
+from roamcheck.nodes.support.masking import hide
 
 from .failures import summarize_error
 from .gateway import Gateway, Site, read_site
+from .submit_args import VARIABLE, SubmitArgs, note_unused, read_submit_args
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession as SparkSession
@@ -66,8 +69,8 @@ def spark_session(
 
     The caller's session is `session`, or else the active one. It is never stopped or reconfigured,
     so `master` and `properties` must agree with it. In a new classic session, `properties` override
-    Spark's configuration files, which override `defaults`. `fast_start` makes the JVM start sooner
-    but run slower.
+    PYSPARK_SUBMIT_ARGS, then come Spark's configuration files, and then `defaults`. `fast_start`
+    makes the JVM start sooner but run slower.
 
     Raises EngineSetupError, UsageError. Pass exceptions from inside the block to `summarize_error`.
     """
@@ -79,6 +82,7 @@ def spark_session(
         module=r"pyspark\.(?!sql\.pandas\.conversion)",
     )
     overrides = dict(properties or {})
+    hide({"": f"{master} {os.environ.get('SPARK_REMOTE')}", **overrides})
     named = [master, overrides.pop("spark.master", None), overrides.pop("spark.remote", None)]
     master = next(filter(None, named), "")
     # A Spark Connect URL always gets a new session, even if another is active.
@@ -88,14 +92,21 @@ def spark_session(
         require_matching_session(session, master, overrides)
         yield session
         return
-    origin = "--master" if master else "SPARK_REMOTE"
-    # A Spark Connect client may have no Spark installation whose configuration we could read.
-    master = master or os.environ.get("SPARK_REMOTE", "")
+    has_jvm = GATEWAY_VARIABLES[0] in os.environ  # spark-submit has started and configured it
+    submitted = SubmitArgs() if has_jvm else read_submit_args()
+    submitted.note_overridden(master, overrides)
+    origin, master = named_master(master, submitted)
     site = None
-    if not master.startswith(CONNECT_SCHEME) and GATEWAY_VARIABLES[0] not in os.environ:
-        site = read_site()
+    # A Spark Connect client may have no Spark installation whose configuration we could read.
+    if not master.startswith(CONNECT_SCHEME) and not has_jvm:
+        site = read_site(submitted.passed)
+        hide(site.properties)
         if not master:
             origin, master = site_master(site)
+    if master == submitted.master or not master.startswith(CONNECT_SCHEME):
+        overrides = {**submitted.properties, **overrides}
+    else:
+        note_unused("Spark Connect starts no JVM")
     if master:
         validate_master(master, origin)
     if master.startswith(CONNECT_SCHEME):
@@ -210,7 +221,7 @@ def classic_session(
         variables = {"PYSPARK_PYTHON": python or sys.executable, "SPARK_REMOTE": None}
         if site:
             settings.setdefault("spark.submit.deployMode", "client")  # this process is the driver
-            gateway = Gateway(Site(environment, site.defaults_text), settings, folder, fast_start)
+            gateway = Gateway(replace(site, environment=environment), settings, folder, fast_start)
             stack.callback(gateway.stop)
             stack.callback(reset_gateway)
             variables |= zip(GATEWAY_VARIABLES, (str(gateway.port), gateway.secret), strict=True)
@@ -329,6 +340,21 @@ def default_properties(master: str, given: Mapping[str, str], scratch: Path) -> 
 
 
 # ---- the master ----------------------------------------------------------------------------------
+
+
+def named_master(master: str, submitted: SubmitArgs) -> tuple[str, str]:
+    """Return the name and value of the setting that overrides the installation's master, if any.
+
+    `master` is roamcheck's own option. Without it, raises UsageError if the variables disagree.
+    """
+    remote = os.environ.get("SPARK_REMOTE", "")
+    if master:
+        return "--master", master
+    if not submitted.master:
+        return "SPARK_REMOTE", remote
+    if remote not in ("", submitted.master):
+        raise UsageError(f"SPARK_REMOTE and {VARIABLE} name different masters; pass --master")
+    return f"{VARIABLE}: --master", submitted.master
 
 
 def site_master(site: Site) -> tuple[str, str]:

@@ -26,6 +26,7 @@ from roamcheck.app.pages.exhibits import listed_files
 from roamcheck.app.pages.figures import draw_sweep_figures
 from roamcheck.app.sweep_setup import local_folder, require_extra
 from roamcheck.checker.cluster.failures import SparkJobError
+from roamcheck.checker.cluster.submit_args import note_unused, read_submit_args
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.questions.sweeps import Sweep
@@ -288,6 +289,7 @@ def needs_spark(folder: str, master: str | None, conf: Collection[str]) -> bool:
     # Arrow reads a local folder many times faster than a Spark session on the same machine.
     if not isinstance(parse_location(folder), Path):
         return master != NO_SPARK
+    master = master or read_submit_args().master
     return not re.fullmatch(rf"{NO_SPARK}|local(\[[\d*, ]+\])?", master) if master else bool(conf)
 
 
@@ -328,6 +330,9 @@ def run_queries(
     from roamcheck.checker.sweeps.report.wording.hunt_overview import WarningOutcome
     from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, stored_gate
 
+    on_spark = needs_spark(folder, master, properties)
+    if not on_spark:
+        note_unused("this folder is read without Spark")
     with (
         report.status() as set_status,
         defer_interrupts(),
@@ -336,7 +341,7 @@ def run_queries(
                 spark_session(master, properties, "roamcheck report", defaults=SESSION_DEFAULTS),
                 on_spark=True,
             )
-            if needs_spark(folder, master, properties)
+            if on_spark
             else nullcontext()
         ) as session,
     ):

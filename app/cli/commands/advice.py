@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcheck.app.cli.terminal.next_steps import again, given_words
+from roamcheck.app.cli.terminal.next_steps import again, given_words, model_flags
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes, Scopes
 from roamcheck.checker.support.facts import Fact, as_fact
@@ -24,17 +24,6 @@ from roamcheck.nodes.errors import ModelError, UsageError
 
 if TYPE_CHECKING:
     from roamcheck.checker.questions.samples import AnyHunt
-
-
-def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> list[str]:
-    """Return the command-line options that select the same model and properties again."""
-    values = {
-        "--set": [f"{name}={value}" for name, value in (question.params or {}).items()],
-        "--property": question.selected,
-        "--world": [result.system.world] if question.world else [],
-        "--losses": [] if question.losses is None else [str(question.losses)],
-    }
-    return [word for flag, given in values.items() for value in given for word in (flag, value)]
 
 
 def further_checks(question: Check | Deviations, result: Result) -> Iterator[Command]:

@@ -24,6 +24,7 @@ from . import report
 
 if TYPE_CHECKING:
     from roamcheck.checker.counterexamples.traces.trace import TraceSource
+    from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes
 
 
 def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Command:
@@ -99,6 +100,17 @@ def given_words(*names: str) -> list[str]:
             for each in value if param.multiple else [value]:
                 words += [param.opts[0], str(each)]
     return words
+
+
+def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> list[str]:
+    """Return the command-line options that select the same model and properties again."""
+    values = {
+        "--set": [f"{name}={value}" for name, value in (question.params or {}).items()],
+        "--property": question.selected,
+        "--world": [result.system.world] if question.world else [],
+        "--losses": [] if question.losses is None else [str(question.losses)],
+    }
+    return [word for flag, given in values.items() for value in given for word in (flag, value)]
 
 
 def details_command() -> list[Command]:

@@ -244,7 +244,7 @@ def itf(trace: Trace) -> str:
 
     A trace that ends in a cycle omits its last state, which equals the state at index `loop`.
     """
-    names = [spec.name for spec in trace.model.layout.slots]
+    names = variable_names([spec.name for spec in trace.model.layout.slots])
     states = [
         {"#meta": {"index": i}, **itf_state(names, s, trace.system.presenter)}
         for i, s in enumerate(trace.displayed_vectors)
@@ -275,6 +275,17 @@ def itf(trace: Trace) -> str:
         states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]
         data["loop"] = trace.loop_start
     return encode_line(data)
+
+
+def variable_names(slots: list[str]) -> list[str]:
+    """Return the names of the slots, with underscores before any that begins with ITF's "#"."""
+    names = []
+    for slot in slots:
+        name = slot
+        while slot.startswith("#") and (name in slots or name in names):
+            name = f"_{name}"
+        names.append(name)
+    return names
 
 
 def itf_state(names: list[str], state: State, presenter: Presenter) -> dict[str, Any]:
@@ -343,21 +354,19 @@ def itf_node(node: Snapshot, presenter: Presenter) -> dict[str, Any]:
             record[attribute] = plain[attribute]
         else:
             record[path] = text
-    return record
+    # `with_maps` would take a record with a field such as "#set" for another kind of value.
+    return record if is_record(record) else as_map(record)
 
 
 def with_maps(versions: list[Any]) -> list[Any]:
-    """Add a "#map" copy of the entries to each ITF record that the itf-py library cannot read.
-
-    itf-py then reads only that copy, as a map. The original fields keep their names, because other
-    programs read them from the JSON.
+    """Replace each ITF record that `needs_map` by a map from its fields' names to their values.
 
     `versions` are the values of one variable or field in successive states. If one version needs a
     map, all get one, so that the variable's type does not change.
     """
     if all(isinstance(version, dict) for version in versions):
         if any(map(needs_map, versions)):
-            return [each | as_map(each) if is_record(each) else each for each in versions]
+            return [as_map(each) if is_record(each) else with_maps([each])[0] for each in versions]
         results = [dict(version) for version in versions]
         for key in {key for version in versions for key in version}:
             holders = [result for result in results if key in result]
@@ -381,8 +390,8 @@ def is_record(value: dict[str, Any]) -> bool:
 def needs_map(value: dict[str, Any]) -> bool:
     """Return whether an ITF value is a record that itf-py cannot turn into a named tuple."""
     if value.keys() == {"tag", "value"}:  # itf-py reads this as a variant, named by the tag
-        names = value["value"] if isinstance(value["value"], dict) else ()
-        return not all(map(is_field_name, (value["tag"], *names)))
+        # It takes the keys of any object under "value" for fields, even "#bigint" or "#map".
+        return not is_field_name(value["tag"]) or isinstance(value["value"], dict)
     return is_record(value) and not all(map(is_field_name, value))
 
 
@@ -392,15 +401,7 @@ def is_field_name(name: object) -> bool:
 
 def as_map(record: dict[str, Any]) -> dict[str, Any]:
     """Return an ITF record as a map. Nested records that `needs_map` are replaced by maps too."""
-
-    def convert(value: Any) -> Any:
-        if isinstance(value, list):
-            return [*map(convert, value)]
-        if not isinstance(value, dict):
-            return value
-        return as_map(value) if needs_map(value) else {k: convert(v) for k, v in value.items()}
-
-    return {"#map": [[name, convert(value)] for name, value in record.items()]}
+    return {"#map": [[name, *with_maps([value])] for name, value in record.items()]}
 
 
 def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping, Set
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -209,12 +208,14 @@ def marker_assertions(item: pytest.Item) -> ModelAssertions:
     return Checker(item)()
 
 
-@contextmanager
-def checking_markers(item: pytest.Item, fixtures: Set[str]) -> Iterator[None]:
+def check_markers(item: pytest.Item, fixtures: Set[str]) -> Callable[[], None]:
     """Assert the `holds` and `violated` of each marker, before the test's body runs.
 
     With neither, assert that the required or selected properties hold. If the test has one of our
     `fixtures`, do that after its body, and only if the test has not used the marked model.
+
+    Return the function to call after the body. It also fails a test that calls `roamcheck(model)`
+    but asserts nothing about the result.
     """
     postponed = {}
     for index, options in enumerate(marked_checks(item)):
@@ -234,13 +235,16 @@ def checking_markers(item: pytest.Item, fixtures: Set[str]) -> Iterator[None]:
             postponed[index] = partial(assertions.holds, *as_names(options.get("properties")))
             if not fixtures:
                 postponed.pop(index)()
-    yield
-    if running := item.config.stash.get(RUNNING, None):
-        if not all(assertions.is_used for assertions in running.created.values()):
-            advice = "add .holds(…) or .violated(…)"
-            fail(item, f"{item.name} asserts nothing about its model: {advice}")
-        for index in sorted(postponed.keys() - running.used_checks):
-            postponed[index]()
+
+    def last_checks() -> None:
+        if running := item.config.stash.get(RUNNING, None):
+            if not all(assertions.is_used for assertions in running.created.values()):
+                advice = "add .holds(…) or .violated(…)"
+                fail(item, f"{item.name} asserts nothing about its model: {advice}")
+            for index in sorted(postponed.keys() - running.used_checks):
+                postponed[index]()
+
+    return last_checks
 
 
 def as_names(value: PropertyName | Iterable[PropertyName] | None) -> list[PropertyName]:

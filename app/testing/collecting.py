@@ -12,8 +12,9 @@ from pathlib import Path
 
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.support.storage.files import read_text
-from roamcheck.model.papers.scenario.parser import parse_toml
+from roamcheck.model.papers.scenario.parser import parse_tables
 from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.support.parsing import MAX_TOML_BYTES
 
 # These match a key that begins a line or a table's name, with any quotes and in any letter case.
 KEY = rb"(?im)(?:^|\r)[^\w#\r\n]*"
@@ -24,7 +25,7 @@ EXPECT = re.compile(KEY + rb"expect")
 def is_collected(path: Path, content: bytes, is_requested: bool) -> bool:
     """Return whether the file is a scenario that either `is_requested` or has expectations."""
     try:
-        tables = parse_toml(read_text(str(path)), str(path))
+        tables = parse_tables(read_text(str(path), MAX_TOML_BYTES), str(path))
     except RoamcheckError:
         return bool(FORMAT.search(content) and (is_requested or EXPECT.search(content)))
     if not is_scenario(tables):

@@ -12,6 +12,8 @@ from pathlib import Path
 
 from hypothesis.database import DirectoryBasedExampleDatabase
 
+from roamcheck.nodes.support.parsing import parse_json
+
 from .sampler import SampledRun, Sampler
 
 
@@ -65,8 +67,8 @@ class StoredRuns:
 def parse(stored: bytes) -> tuple[int, list[str]] | None:
     """Return a stored run's initial state and steps, or None if it is damaged."""
     try:
-        record = json.loads(stored)
-    except (ValueError, RecursionError):
+        record = parse_json(stored)
+    except ValueError:
         return None
     match record:
         case {"initial": int(initial), "steps": list(steps)} if initial >= 0:

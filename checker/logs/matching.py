@@ -15,6 +15,7 @@ from itertools import chain
 from operator import eq
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from roamcheck.checker.support.storage.jsonlines import parse_object
 from roamcheck.checker.verdicts.failures import format_error, summarize
 from roamcheck.model.compiler.channels import Removal
 from roamcheck.model.compiler.durations import model_tick
@@ -482,14 +483,10 @@ def logged_exception(log: NodeLog) -> str | None:
     position = log.text.rfind(f'"{RAISED}"'.encode())
     if position < 0:
         return None
-    start = log.text.rfind(b"\n", 0, position) + 1
-    end = log.text.find(b"\n", position)
-    try:
-        data = json.loads(log.text[start : end if end >= 0 else None])
-        # A line with "do" is an event whose data merely mention RAISED, not a traceback.
-        return None if "do" in data else str(data[RAISED])
-    except (ValueError, KeyError, TypeError):
-        return None
+    line = log.file.line_from(log.file.line_start(position))
+    data = parse_object(line.decode("utf-8-sig", errors="replace")) or {}
+    # A line with "do" is an event whose data merely mention RAISED, not a traceback.
+    return str(data[RAISED]) if RAISED in data and "do" not in data else None
 
 
 def copy_cursor(cursor: Cursor) -> Cursor:

@@ -7,7 +7,6 @@ demand, so a log may be larger than memory.
 from __future__ import annotations
 
 import json
-import mmap
 from collections.abc import Collection, Iterator, Mapping
 from math import isfinite
 from pathlib import Path
@@ -19,12 +18,15 @@ from roamcheck.checker.support.storage.jsonlines import parse_object, without_co
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
 from roamcheck.nodes.errors import NOT_UTF8
 from roamcheck.nodes.guards.external import SERVED_CLOCKS
+from roamcheck.nodes.support.parsing import LimitError, parse_json
 from roamcheck.nodes.support.quoting import show
 
+from .lines import LogFile
 from .marker import reject_newer_log
 
 MAX_TOTAL_BYTES = 4 << 30
 MAX_CACHED_LINES = 10_000
+MAX_CACHED_LINE_BYTES = 1 << 16
 COMMON_KEYS = {"do", "sends", "state", "changes"}
 KEYS = {do: frozenset((*names, *COMMON_KEYS)) for do, names in ACTION_KEYS.items()}
 KEYS |= {do: KEYS[do] | {"connection"} for do in CONNECTION_HANDLERS}
@@ -50,9 +52,10 @@ class NodeLog:
         self.valid_names = valid_names  # by JSON key
         # Set once an incomplete last line has been skipped.
         self.is_truncated = False
-        self.text = map_file(path)
+        self.file = LogFile(path)
+        self.text = self.file.text
         # The last event shows whether the log is complete (`end`) or may have been cut off.
-        self.last_offset, last_event = find_last_event(self.text)
+        self.last_offset, last_event = find_last_event(self.file)
         self.ended = last_event.get("do") == "end"
         self.last_read: tuple[int, LogLine | None] = (-1, None)  # offset and result of `line`
         self.parsed: dict[bytes, Mapping[str, Any]] = {}  # by text, since lines often repeat
@@ -80,18 +83,19 @@ class NodeLog:
         A `read` line is no step, and is returned only `with_readings`.
         """
         while offset < len(self.text):
-            end = self.text.find(b"\n", offset)
-            next_offset = len(self.text) if end < 0 else end + 1
+            text = self.file.line_from(offset)
+            next_offset = offset + len(text)
             number += 1
-            text = self.text[offset:next_offset]
             data = self.parsed.get(text)
             if data is None:
                 try:
                     line = text.decode("utf-8-sig")
-                    data = json.loads(line) if line.strip() else {}
-                except (ValueError, RecursionError) as error:
+                    data = parse_json(line) if line.strip() else {}
+                except LimitError as error:
+                    raise FileError(f"{self.path.name}:{number}: the line {error}") from None
+                except ValueError as error:
                     # A last line without a newline may be half written, if the node was killed.
-                    if end < 0 and is_cut_off(text):
+                    if not text.endswith(b"\n") and is_cut_off(text):
                         self.is_truncated = True
                         return None
                     if isinstance(error, UnicodeDecodeError):
@@ -101,7 +105,8 @@ class NodeLog:
                 data = data if self.validate_event(data, number) else {}
                 if len(self.parsed) > MAX_CACHED_LINES:
                     self.parsed.clear()
-                self.parsed[text] = data
+                if len(text) <= MAX_CACHED_LINE_BYTES:
+                    self.parsed[text] = data
             if data and (with_readings or data["do"] != "read"):
                 if data["do"] == "end":
                     if offset < self.last_offset:  # where the last event starts
@@ -170,16 +175,6 @@ def is_reading(data: Any) -> bool:
     return False
 
 
-def map_file(path: Path) -> bytes | mmap.mmap:
-    try:
-        if not path.stat().st_size:
-            return b""
-        with path.open("rb") as file:
-            return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
-    except OSError as error:
-        raise FileError(f"{path}: cannot be read: {error.strerror}") from None
-
-
 def is_cut_off(line: bytes) -> bool:
     """Return whether a line of invalid JSON may be a half-written event, and so can be skipped."""
     text = line.decode("utf-8-sig", errors="replace").strip().rstrip("\0")
@@ -192,11 +187,12 @@ def is_cut_off(line: bytes) -> bool:
     return False
 
 
-def find_last_event(text: bytes | mmap.mmap) -> tuple[int, Mapping[str, Any]]:
+def find_last_event(file: LogFile) -> tuple[int, Mapping[str, Any]]:
     """Return the offset and keys of the last line that is neither blank nor only comments."""
+    text = file.text
     end = len(text)
     while end > 0:
-        start = text.rfind(b"\n", 0, end) + 1
+        start = file.line_start(end)
         line = text[start:end].decode("utf-8-sig", errors="replace")  # `next_line` reports errors
         data = parse_object(line) if line.strip() else {}
         # None is a line that is no JSON object. It counts as the last line, with no keys.
@@ -218,11 +214,12 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
     for path in paths:
         if not path.is_file():
             raise FileError(f"{path.name}: a log must be a regular file")
-        reject_newer_log(path)
     if (size := sum(path.stat().st_size for path in paths)) > MAX_TOTAL_BYTES:
         raise FileError(f"{folder}: {size:,} bytes of logs; at most {MAX_TOTAL_BYTES:,} are read")
     nodes = {log_file_name(node): node for node in valid_names["by"]}
     logs: dict[str, NodeLog] = {}
+    for path in paths:
+        reject_newer_log(path)
     for path in paths:
         node = nodes.get(path.stem + LOG_SUFFIX, path.stem)  # an unencoded name is accepted too
         if node not in valid_names["by"]:

@@ -5,10 +5,10 @@ Each line is written at once, without buffering, so that it survives if the proc
 
 from __future__ import annotations
 
-import mmap
 from itertools import count
 from pathlib import Path
 
+from .lines import LogFile
 from .marker import VERSIONS, append_log, required_format
 from .reader import find_last_event, is_cut_off
 
@@ -63,10 +63,11 @@ class LogWriter:
 
 def remove_ending(path: Path) -> None:
     """Remove a final `end` or a partly written line, since no event may follow either."""
+    log = LogFile(path)
+    offset, event = find_last_event(log)
+    last, newline, comments = log.text[offset:].partition(b"\n")
+    del log  # Windows cannot truncate a file that is mapped
     with path.open("r+b") as file:
-        with mmap.mmap(file.fileno(), 0) as text:
-            offset, event = find_last_event(text)
-            last, newline, comments = text[offset:].partition(b"\n")
         if event.get("do") == "end" or (not newline and is_cut_off(last)):
             last = newline = b""
         # Keep the comments after the last event, and end with a newline for the next append.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import difflib
 import re
-import tomllib
 from collections.abc import Mapping
 from dataclasses import replace
 from importlib import resources
@@ -13,6 +12,7 @@ from typing import Any
 from roamcheck.checker.support.storage.files import FileError, exists, read_text
 from roamcheck.model.papers.scenario import Scenario, parse_scenario
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support.parsing import MAX_TOML_BYTES, parse_toml
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
@@ -40,7 +40,7 @@ def load_scenario(name: str) -> Scenario:
     """
     # A name that looks like a path is never bundled, so a missing file is reported as such.
     if exists(name) or name.endswith(".toml") or "/" in name:
-        text = read_text(name)
+        text = read_text(name, MAX_TOML_BYTES)
         if TRACE_HEADER.match(text):
             raise FileError(f"{printable(name)}: is a trace, not a model; use `roamcheck replay`")
         return parse_written(text, printable(name))
@@ -66,7 +66,7 @@ def parse_stored(text: str, where: str) -> Scenario:
 def parse_written(text: str, where: str) -> Scenario:
     """Parse a scenario that a user has written, which may imply its radio or its losses."""
     scenario = parse_stored(text, where)
-    return with_asked_radio(scenario, tomllib.loads(text.removeprefix("\ufeff")), where)
+    return with_asked_radio(scenario, parse_toml(text.removeprefix("\ufeff")), where)
 
 
 def with_asked_radio(scenario: Scenario, data: Mapping[str, Any], where: str) -> Scenario:

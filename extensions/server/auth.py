@@ -15,10 +15,11 @@ from __future__ import annotations
 
 import asyncio
 import hmac
-import json
 import re
 import secrets
 from contextlib import suppress
+
+from roamcheck.nodes.support.parsing import parse_json
 
 from .secret import VARIABLE
 from .wire import ERROR_PREFIX, Connection, error_text, json_line
@@ -47,8 +48,8 @@ def read_token(line: bytes, key: str) -> str:
 
     Raises AuthenticationError, whose message never quotes the peer's input.
     """
-    with suppress(ValueError, TypeError, KeyError, RecursionError):
-        if token := TOKEN.fullmatch(json.loads(line)[key]):
+    with suppress(ValueError, TypeError, KeyError):
+        if token := TOKEN.fullmatch(parse_json(line)[key]):
             return token[0]
     raise AuthenticationError(
         f'a secret is required (from a file or {VARIABLE}): expected {{"{key}": HEX}}'

@@ -11,7 +11,6 @@ also sends notifications, which keep the driver's view of the network up to date
 from __future__ import annotations
 
 import asyncio
-import json
 import os
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -24,6 +23,7 @@ from roamcheck.model.runtime.environment import Environment, local_change
 from roamcheck.model.runtime.log import NodeConfig
 from roamcheck.model.runtime.moves import ACT, RuntimeMove
 from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.support.parsing import parse_json
 
 from .auth import dial
 from .event_loop import control_codec
@@ -55,13 +55,13 @@ class ControlConnection:
         for line in lines:
             try:
                 self.on_line(line)
-            except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+            except (ValueError, TypeError, LookupError, AttributeError):
                 wire.reject("malformed reply; expected `roamcheck serve` with the same model")
 
     def on_line(self, line: bytes) -> None:
         """Handle a reply or notification of the node."""
         # A line is a JSON object whose first key is its kind. "re" answers the oldest command.
-        (kind, data), *_ = json.loads(line).items()
+        (kind, data), *_ = parse_json(line).items()
         if kind == "re":
             reply = self.replies.popleft()
             if not reply.done():  # an interrupt may have cancelled the future

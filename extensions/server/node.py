@@ -14,6 +14,7 @@ from typing import Any
 
 from roamcheck.model.network import Change
 from roamcheck.model.runtime.faults import has_faults
+from roamcheck.nodes.support.parsing import LimitError, parse_json
 from roamcheck.nodes.support.quoting import show
 
 from .auth import dial
@@ -84,12 +85,14 @@ class SocketNode(NodeLoop):
         try:
             # The first line is a greeting, which sets `peer` unless it is turned away.
             if not wire.peer:
-                self.accept_greeting(wire, json.loads(lines.pop(0)))
+                self.accept_greeting(wire, parse_json(lines.pop(0)))
             if wire.peer == DRIVER:
                 for line in lines:
-                    self.execute_command(wire, json.loads(line))
+                    self.execute_command(wire, parse_json(line))
             elif wire.peer:
                 self.receive_messages(wire, lines)
+        except LimitError as error:
+            wire.reject(f"a line {error}")
         except json.JSONDecodeError as error:
             wire.reject(f"invalid JSON at column {error.colno}: {error.msg}")
         except Exception as error:  # decoding runs the model's constructors
@@ -103,7 +106,7 @@ class SocketNode(NodeLoop):
                 if not line.startswith(CONTROL_PREFIXES):
                     link.inbox.append(self.codec.from_line(line))
                 elif line.startswith(ACK_PREFIX):
-                    if type(count := json.loads(line)["took"]) not in (int, float):
+                    if type(count := parse_json(line)["took"]) not in (int, float):
                         raise ValueError(f"took: expected a number, got {show(count)}")
                     link.on_ack(count)
                 elif line.startswith(ERROR_PREFIX) and self.driver is None:

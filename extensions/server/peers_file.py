@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import re
-import tomllib
 from collections.abc import Callable, Iterable
 from ipaddress import IPv6Address
 from pathlib import Path
+from tomllib import TOMLDecodeError
 from typing import Any, TypeVar
 
 from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.support.parsing import MAX_TOML_BYTES, parse_toml
 from roamcheck.nodes.support.quoting import printable, show
 
 Address = tuple[str, int]  # host and port
-MAX_CHARACTERS = 1 << 20
 EXAMPLE = 'b1 = "127.0.0.1:7001"'
 HOST_NAME = re.compile(r"[\w.-]+")
 
@@ -31,15 +31,13 @@ def read_peers_file(path: str | Path, parse: Callable[[dict[str, Any]], Parsed])
     """Return `parse` of the file's table. Raises UsageError, also if `parse` raises ValueError."""
     try:
         with Path(path).open(encoding="utf-8-sig") as file:
-            text = file.read(MAX_CHARACTERS + 1)
-        if len(text) > MAX_CHARACTERS:
-            raise ValueError(f"a peers file may have {MAX_CHARACTERS:,} characters")
-        return parse(tomllib.loads(text))
+            text = file.read(MAX_TOML_BYTES + 1)  # enough for `parse_toml` to refuse it
+        return parse(parse_toml(text))
     except OSError as error:
         problem = f"cannot read the peers file: {error.strerror}"
     except UnicodeDecodeError:
         problem = NOT_UTF8
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
+    except TOMLDecodeError as error:
         problem = f"{error}; write {EXAMPLE}"
     except ValueError as error:
         problem = str(error)

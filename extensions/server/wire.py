@@ -14,6 +14,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.nodes.support.quoting import printable
 
 MAX_LINE_BYTES = 1 << 26
@@ -160,7 +161,7 @@ def json_line(data: Any) -> bytes:
 def error_text(line: bytes) -> str:
     """Return the printable reason in a line that begins with `ERROR_PREFIX`."""
     try:
-        return printable(str(json.loads(line)["$error"])[:MAX_REASON_LENGTH])
+        return printable(str(parse_json(line)["$error"])[:MAX_REASON_LENGTH])
     except (ValueError, RecursionError):
         return "an unreadable error"
 
@@ -189,7 +190,7 @@ class LineCodec:
         self.lines: dict[Any, bytes] = {}  # by the key of the message
 
     def from_line(self, line: bytes) -> Any:
-        message = self.decode(json.loads(line.decode()))  # only UTF-8, since it is forwarded
+        message = self.decode(parse_json(line.decode()))  # only UTF-8, since it is forwarded
         self.remember(message, line + b"\n")
         return message
 

@@ -26,7 +26,7 @@ from types import CodeType, ModuleType
 from zipimport import zipimporter
 
 import roamcheck
-from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.files import FileError, read_bytes
 from roamcheck.checker.verdicts.failures import format_error
 from roamcheck.nodes.analysis.origins import (
     STANDARD_LIBRARY,
@@ -39,6 +39,7 @@ from roamcheck.nodes.errors import NOT_UTF8, ModelError, RoamcheckError, pass_in
 
 FILE_TARGET = re.compile(r"(.*\.py)(?::([^/\\]*))?", re.DOTALL | re.IGNORECASE)
 NEVER_HIDDEN = {"roamcheck", "__main__", "__mp_main__"}
+MAX_SOURCE_BYTES = 16 << 20  # of one file; generated modules have a few MB
 
 
 class Project:
@@ -340,12 +341,19 @@ def find_module(name: str, search_path: Sequence[str]) -> ModuleSpec | None:
 
 
 def import_statements(path: Path) -> list[ast.Import | ast.ImportFrom]:
+    """Return a file's imports. Raises ModelError if the file is beyond the limits on a source.
+
+    This is the first reader of each source, so the limits hold for the later ones too.
+    """
     try:
-        queue: list[ast.AST] = [parse(importlib.util.decode_source(path.read_bytes()))]
+        source = read_bytes(str(path), MAX_SOURCE_BYTES)
+        queue: list[ast.AST] = [parse(importlib.util.decode_source(source))]
+    except FileError as error:
+        raise ModelError(str(error)) from None
     except (SyntaxError, ValueError, LookupError):
         return []  # importing the file reports the error
-    except OSError as error:
-        raise ModelError(f"{path}: cannot be read: {error.strerror}") from None
+    except (RecursionError, MemoryError):  # the parser raises either when its stack is full
+        raise ModelError(f"{path}: is too large or nested too deeply for Python") from None
     for node in queue:  # the queue grows during the loop; expressions hold no imports
         queue += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
     return [node for node in queue if isinstance(node, ast.Import | ast.ImportFrom)]

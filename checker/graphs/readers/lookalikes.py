@@ -17,7 +17,7 @@ ADD_HEADER = "begin with a header that titles the two columns source and target"
 # An attribute such as `delay=5ms`, or a quantity such as `10 Mbit/s` or `delay:5ms`. These names
 # must not match: a key in Base64 that ends with `=`, `host:80`, `5G`, and the hexadecimal `12db`.
 UNIT = r"[sm%]|dB|[kKMG]i?B|(?i:[mnuµμ]s|m?secs?|min|km|dbm|[kmg]?(hz|bps|bits?|b(its?)?/s))"
-ATTRIBUTE_OR_QUANTITY = re.compile(rf"\w ?= ?[^=]|(^|[:\s])[-+]?\d*[.,]?\d+ ?({UNIT})$")
+ATTRIBUTE_OR_QUANTITY = re.compile(rf"\w ?= ?[^=]|(^|[:\s])[-+]?(\d*[.,])?\d+ ?({UNIT})$")
 EXPONENT = re.compile(r"\d(\.\d+)?[eE]\+\d\d")  # as a spreadsheet may write a node's number
 # The line between the nodes and the links: `#` in Trivial Graph Format, or a heading.
 DIVIDER = re.compile(r"\W*[#%/]\W*$|\W.*\b(edge|link|arc|connection|from\W+to|source\W+t)", re.I)

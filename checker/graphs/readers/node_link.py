@@ -6,15 +6,15 @@ node, and in whether a link gives the names of its ends or their positions in `n
 
 from __future__ import annotations
 
-import json
 import unicodedata
 from typing import Any
 
 import networkx as nx
 
+from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.nodes.support.quoting import show
 
-from .size_limit import limit_nodes
+from .size_limit import MAX_NESTING, limit_nodes
 
 NAME_KEYS = ("id", "node_id", "key", "name")
 EXAMPLE = '{"links": [{"source": "a", "target": "b"}]}'
@@ -22,7 +22,7 @@ EXAMPLE = '{"links": [{"source": "a", "target": "b"}]}'
 
 def parse_node_link(text: str) -> nx.Graph[str]:
     """Return the graph, with the other keys of each link as its data. Raises ValueError."""
-    owner, links = find_links(json.loads(text))
+    owner, links = find_links(parse_json(text, MAX_NESTING))
     nodes = owner.get("nodes") or []
     if not isinstance(nodes, list | dict):
         raise ValueError(f"has {show(nodes)} for its nodes; write a list, or leave them out")

@@ -19,10 +19,11 @@ import networkx as nx
 from roamcheck.checker.graphs.adjacency import named
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable, show
 
 from .node_link import parse_node_link
-from .size_limit import MAX_CHARACTERS, limit_nodes
+from .size_limit import MAX_CHARACTERS, limit_gml, limit_graphml, limit_nodes, limit_rows
 from .tables import parse_table
 from .times import times_warning
 
@@ -48,8 +49,10 @@ def read_topology(source: object) -> Topology:
         problem = NOT_UTF8
     except json.JSONDecodeError as error:
         problem = f"is not valid JSON: {error}"
-    except RecursionError:
+    except RecursionError:  # in the data of a Python object's links
         problem = "is nested too deeply"
+    except MemoryError:
+        problem = str(LimitError.of_memory())
     except (ValueError, csv.Error) as error:
         problem = str(error)
     raise UsageError(f"{file or 'graph'}: {problem}")
@@ -90,22 +93,31 @@ def parse(text: str, suffix: str) -> nx.Graph[Any]:
             raise ValueError(
                 "is not a table; give JSON, GraphML or GML the suffix .json, .graphml or .gml"
             )
+        limit_rows(text)
         return parse_table(text.replace("\xa0", " "))
     if len(re.findall(r"<graph[\s>]", text)) > 1:  # networkx would read only the first
         raise ValueError("has several graphs, or nested ones; save only one")
     try:
         with warnings.catch_warnings(action="ignore"):  # of ports and attributes, which are unused
-            graph = parse_gml(text) if suffix == ".gml" else nx.parse_graphml(text.lstrip())
+            graph = parse_gml(text) if suffix == ".gml" else parse_graphml(text.lstrip())
+    except (LimitError, MemoryError):
+        raise
     except Exception as error:  # networkx passes on whatever a damaged file causes
-        reason = printable(str(error).partition("\n")[0])
+        reason = printable(str(error).partition("\n")[0][:200])
         raise ValueError(
             f"is not valid {'GML' if suffix == '.gml' else 'GraphML'}: {reason}"
         ) from None
     return labelled(graph)
 
 
+def parse_graphml(text: str) -> Any:
+    limit_graphml(text)
+    return nx.parse_graphml(text)
+
+
 def parse_gml(text: str) -> Any:
     """Parse GML, after escaping non-ASCII text and declaring a multigraph, as networkx requires."""
+    limit_gml(text)
     text = GML_START.sub(r"\g<0> multigraph 1 ", text, count=1)
     return nx.parse_gml(text.encode("ascii", "xmlcharrefreplace").decode(), label="id")
 

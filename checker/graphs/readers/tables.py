@@ -23,7 +23,7 @@ from .lookalikes import refuse_lookalikes, refuse_odd_names
 from .size_limit import limit_nodes
 
 ARROW = " -> "
-ARROWS = re.compile(r"<?-+>|--|–|\s-\s")
+ARROWS = re.compile(r"(?:<|(?<!-))-+>|--|–|\s-\s")  # tries a long run of dashes only once
 SEPARATORS = ("\t", ";", ",", "|", ARROW, " ")  # by priority: cells may contain later separators
 CELL_ERROR = r"#(N/A|(REF|VALUE|DIV/0|NUM|NULL)!|NAME\?)"  # a spreadsheet's; it is no comment
 # Matches text to skip: comments, Excel's `sep=` line, and networkx's link attributes.

@@ -1,11 +1,17 @@
-"""Read text files, with one-line errors."""
+"""Read whole files of bounded size, with one-line errors."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable
+
+MAX_TRACE_BYTES = 128 << 20  # over 1 kB for each step of a run of the greatest `--steps`
+MAX_MANIFEST_BYTES = 1 << 30  # large, since a sweep's manifest has a key for each configuration
 
 
 class FileError(UsageError):
@@ -20,11 +26,24 @@ def exists(name: str) -> bool:
         return False
 
 
-def read_text(name: str, limit: int = 16 << 20) -> str:
+def read_text(name: str, limit: int = MAX_TRACE_BYTES) -> str:
     """Return the text of a regular file of at most `limit` bytes. Raises FileError.
 
     A byte-order mark is removed, and all line endings become LF.
     """
+    with _reading(name, limit) as path:
+        return path.read_text(encoding="utf-8-sig")
+
+
+def read_bytes(name: str, limit: int) -> bytes:
+    """Return the content of a regular file of at most `limit` bytes. Raises FileError."""
+    with _reading(name, limit) as path:
+        return path.read_bytes()
+
+
+@contextmanager
+def _reading(name: str, limit: int) -> Iterator[Path]:
+    """Yield the path if the file is within `limit`, and turn a failure to read into a FileError."""
     where = printable(name)
     path = Path(name)
     try:
@@ -35,7 +54,9 @@ def read_text(name: str, limit: int = 16 << 20) -> str:
             raise FileError(f"{where}: is not a regular file")
         if size > limit:
             raise FileError(f"{where}: {size:,} bytes; at most {limit:,} are read")
-        return path.read_text(encoding="utf-8-sig")
+        yield path
+    except MemoryError:
+        raise FileError(f"{where}: {LimitError.of_memory()}") from None
     except (FileNotFoundError, NotADirectoryError):
         raise FileError(f"{where}: no such file") from None
     except UnicodeDecodeError:

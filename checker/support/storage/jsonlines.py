@@ -7,10 +7,12 @@ escapes control characters.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from roamcheck.checker.support.text import escape_controls
+from roamcheck.nodes.support.parsing import parse_json
 
 COMMENT_PREFIX = "x-"
 
@@ -22,17 +24,24 @@ def encode_line(value: object, ensure_ascii: bool = False) -> str:
 
 def content_lines(text: str) -> Iterator[tuple[int, str]]:
     """Yield the number and text of each line that is neither blank nor only comments."""
-    # Not splitlines(): U+2028 and U+0085 may stand unescaped in a JSON string.
-    for number, line in enumerate(text.removeprefix("\ufeff").split("\n"), 1):
-        if line.strip() and not is_comment(line):
+    # Not splitlines(): U+2028 and U+0085 may stand unescaped in a JSON string. Nor split(): a list
+    # of very many short lines would take many times the memory of the text.
+    text = text.removeprefix("\ufeff")
+    number, counted = 1, 0
+    for content in re.finditer(r"\S.*", text):
+        start = text.rfind("\n", 0, content.start()) + 1
+        number += text.count("\n", counted, start)
+        counted = start
+        line = text[start : content.end()]
+        if not is_comment(line):
             yield number, line
 
 
 def parse_object(line: str) -> dict[str, Any] | None:
     """Return the JSON object on a line, or None if the line holds anything else."""
     try:
-        data = json.loads(line)
-    except (ValueError, RecursionError):
+        data = parse_json(line)
+    except ValueError:
         return None
     return data if isinstance(data, dict) else None
 

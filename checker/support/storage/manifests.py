@@ -9,9 +9,10 @@ from typing import Any
 
 from roamcheck.model.support.format_versions import newer_version_problem
 from roamcheck.model.support.formats import UPGRADE_HINT
+from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.nodes.support.quoting import printable, show
 
-from .files import FileError, exists, read_text
+from .files import MAX_MANIFEST_BYTES, FileError, exists, read_text
 from .writing import write_text
 
 
@@ -32,10 +33,10 @@ def read_manifest(path: Path, marker: str, *, unmarked_ok: bool = False) -> dict
     """
     if not exists(str(path)):
         return None
-    text = read_text(str(path))
+    text = read_text(str(path), MAX_MANIFEST_BYTES)
     try:
-        manifest = json.loads(text)
-    except (ValueError, RecursionError) as error:
+        manifest = parse_json(text)
+    except ValueError as error:
         raise FileError(f"{path}: cannot be read: {error}; name another folder") from None
     if not isinstance(manifest, dict):
         raise FileError(f"{path}: expected a JSON object in the format {marker}")

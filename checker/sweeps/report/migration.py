@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, cast
 import pyarrow as pa
 
 from roamcheck.checker.support.interrupts import check_interrupt
-from roamcheck.checker.support.storage.files import FileError, exists, read_text
+from roamcheck.checker.support.storage.files import MAX_MANIFEST_BYTES, FileError, exists, read_text
 from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
 from roamcheck.checker.support.storage.manifests import read_manifest, write_manifest
 from roamcheck.checker.sweeps.jobs import signature
@@ -54,7 +54,6 @@ from roamcheck.model.support import formats
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
-MAX_GRID_BYTES = 1 << 30
 PLAN = pa.schema([("number", pa.int64()), ("asked", pa.string())])
 Manifest = dict[str, Any]
 
@@ -205,7 +204,7 @@ def _jobs_with_separate_notices(read: Callable[[str, pa.Schema], list[Any]]) -> 
 
 def read_grid_lines(folder: Path) -> Iterator[tuple[str, Row]]:
     """Yield ("file:line", record) for each line of `grid.jsonl`, skipping truncated lines."""
-    for number, line in content_lines(read_text(str(folder / LINES), MAX_GRID_BYTES)):
+    for number, line in content_lines(read_text(str(folder / LINES), MAX_MANIFEST_BYTES)):
         place = f"{folder / LINES}:{number}"
         if (record := parse_object(line)) is None:
             LOG.warning("note: %s: skipped a line that is not a JSON object", place)
@@ -221,7 +220,7 @@ def _grid_manifest(store: Store) -> Manifest:
             f"{store.location}: not a sweep folder (it has no {MANIFEST}); pass the --out folder of"
             " `roamcheck sweep`"
         )
-    lines = content_lines(read_text(str(folder / LINES), MAX_GRID_BYTES))
+    lines = content_lines(read_text(str(folder / LINES), MAX_MANIFEST_BYTES))
     first = next(filter(None, (parse_object(line) for _, line in lines)), None)
     if first is None:
         raise FileError(f"{folder / LINES}: holds no results; expected one JSON object per line")

@@ -17,8 +17,10 @@ import pyarrow.parquet as pq
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import JobRow
+from roamcheck.nodes.support.parsing import LimitError
 
 # Bytes read as one group. Summarizing a group takes several times this memory.
+MAX_UNPACKED_BYTES = 4 << 30  # of a file that is read whole; a task's rows have about 32 MiB
 GROUP_BYTES = 8 << 20
 GROUP_FILES = 100  # the most files in a group; each table has a large memory overhead
 # The column that lists the pseudocode lines that a run covered. It stays dictionary-encoded, since
@@ -117,6 +119,10 @@ def read_table(
             reader = pq.ParquetFile(source, pre_buffer=False, read_dictionary=encoded)
         except KeyError:  # the file lacks an `encoded` path, or names list items differently
             reader = pq.ParquetFile(source, pre_buffer=False)
+        groups = map(reader.metadata.row_group, range(reader.num_row_groups))
+        if sum(group.total_byte_size for group in groups) > MAX_UNPACKED_BYTES:
+            problem = LimitError.of_size(MAX_UNPACKED_BYTES, "uncompressed bytes")
+            raise FileError(f"{path}: {problem}; {DAMAGE_HINT}")
         return reader.read(columns, use_threads=False)
 
 

@@ -17,6 +17,7 @@ from math import isfinite
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.nodes.support.quoting import show
 from roamcheck.spec import filters
 from roamcheck.spec.messages import EventId, FilterId
@@ -62,7 +63,7 @@ def encode_event(identifier: str, attributes: Mapping[str, Any], payload: Any) -
 
 def decode_event(text: str) -> Event:
     """Parse an event or a loss report. Raises ValueError."""
-    match json.loads(text):
+    match parse_json(text):
         case [name, attributes, payload, kind] if type(name) is str and type(attributes) is dict:
             if kind == "json":
                 return Event(name, attributes, payload)
@@ -115,7 +116,7 @@ def encode_filter(table: Mapping[str, Any]) -> FilterId:
 def decode_filter(text: str) -> filters.Filter:
     """Parse a filter. Raises ValueError."""
     require_size("a filter", text, MAX_FILTER_BYTES)
-    return filters.parse_filter(json.loads(text))
+    return filters.parse_filter(parse_json(text))
 
 
 def require_size(subject: str, text: str, limit: int) -> None:

@@ -7,15 +7,16 @@ offending value and the fix in one line.
 from __future__ import annotations
 
 import re
-import tomllib
 import unicodedata
 from collections.abc import Collection, Mapping
 from dataclasses import fields
+from tomllib import TOMLDecodeError
 from typing import Final
 
 from roamcheck.model.support import formats
 from roamcheck.model.support.format_versions import newer_version_problem
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support import parsing
 from roamcheck.nodes.support.quoting import printable, show
 from roamcheck.nodes.warning_labels import accepted_label
 from roamcheck.spec.filters import (
@@ -63,8 +64,6 @@ _FORMATS: Final = (
     formats.SCENARIO_4,
     formats.SCENARIO,
 )
-_MAX_BYTES: Final = 1 << 20
-_MAX_DOTS: Final = 1000  # per line, since tomllib needs quadratic time for a dotted key
 _KEYS: Final = {  # allowed keys by section; "" is the top level
     "": (
         "format",
@@ -118,37 +117,20 @@ def parse_scenario(
     Protocol and reading names are validated only if the known ones are given.
     """
     text = text.removeprefix("\ufeff")
-    data = parse_toml(text, where)
+    data = parse_tables(text, where)
     return _read_and_validate(data, where, text, known_protocols, known_readings)
 
 
-def parse_toml(text: str, where: str) -> dict[str, object]:
-    """Return the tables of TOML text that is within a scenario's limits. Raises ScenarioError."""
-    size = len(text.encode("utf-8", "surrogatepass"))
-    if size > _MAX_BYTES:
-        raise ScenarioError(
-            where,
-            None,
-            f"{size} bytes exceed the size limit",
-            f"a scenario has at most {_MAX_BYTES}",
-        )
-    for number, line in enumerate(text.split("\n"), 1):
-        if line.count(".") > _MAX_DOTS:
-            raise ScenarioError(
-                where, number, f"more than {_MAX_DOTS} dots on one line", "break the line"
-            )
+def parse_tables(text: str, where: str) -> dict[str, object]:
+    """Return the tables of a scenario's TOML text, unchecked. Raises ScenarioError."""
     try:
-        return tomllib.loads(text)
-    except RecursionError:
-        raise ScenarioError(
-            where, None, "nested too deeply", "no value of a scenario needs more than three levels"
-        ) from None
+        return parsing.parse_toml(text)
+    except parsing.LimitError as error:
+        raise ScenarioError(where, None, str(error), "no scenario needs that much") from None
     except ValueError as error:
         # tomllib raises a plain ValueError for an integer beyond the limit on digits.
         detail = (
-            str(error)
-            if isinstance(error, tomllib.TOMLDecodeError)
-            else "a number has too many digits"
+            str(error) if isinstance(error, TOMLDecodeError) else "a number has too many digits"
         )
         position = re.search(r"\(at line (\d+), column (\d+)\)$", detail)
         hint = "see https://toml.io/en/v1.0.0"

@@ -20,7 +20,6 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.trace_format import (
     ARGUMENTS,
     FORMAT,
-    MAX_BYTES,
     NON_MOVE_ACTIONS,
     ScenarioRecording,
     TraceError,
@@ -330,7 +329,7 @@ def test_invalid_trace_field_is_reported_with_its_line(
         (lambda: "\n", "1: the line is empty"),
         (lambda: "[]", "1: []: not an object"),
         (lambda: "roamcheck", "1: not JSON: Expecting value at column 1"),
-        (lambda: "[" * 100_000, "1: not JSON: nested too deeply"),
+        (lambda: "[" * 100_000, "1: the line is nested too deeply"),
         (lambda: '{"format": 1' + "0" * 5000 + "}", "1: not JSON: a number has too many digits"),
         (lambda: valid_text().replace('"loop": 7', '"loop": NaN'), "1: NaN is not a JSON number"),
         (
@@ -352,8 +351,6 @@ def test_invalid_trace_field_is_reported_with_its_line(
         ),
         (lambda: valid_text() + "\n{}", "12: extra lines follow the trace's 9 steps"),
         (lambda: valid_text().replace("\n", "\n\n?", 3), "3: not JSON"),
-        (lambda: " " * (MAX_BYTES + 1), f"1: the file has {MAX_BYTES + 1} bytes"),
-        (lambda: "é" * (MAX_BYTES // 2 + 1), f"1: the file has {MAX_BYTES + 2} bytes"),
         (lambda: valid_text().replace('"title": "', '"title": "\\ud800'), "1: scenario: "),
     ],
 )

@@ -271,11 +271,12 @@ def former_digests(state: State) -> tuple[str, str]:
 
 def loads(text: str, where: str) -> NetworkRecording:
     """Parse the text of the file `where`. Raises FileError."""
-    (location, first), *rest = [(f"{where}:{n}", line) for n, line in jsonlines.content_lines(text)]
+    lines = ((f"{where}:{n}", line) for n, line in jsonlines.content_lines(text))
+    location, first = next(lines, (where, ""))
     data = parse_object(location, first)
     reject_newer(Path(where), data.get("format"), data.get("version"))
     header = parse_header(location, data)
-    steps = tuple(parse_step(*line, number) for number, line in enumerate(rest, 1))
+    steps = tuple(parse_step(*line, number) for number, line in enumerate(lines, 1))
     if len(steps) != header.length:
         problem = "is truncated" if len(steps) < header.length else "has extra lines"
         raise FileError(

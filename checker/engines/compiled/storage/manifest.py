@@ -12,10 +12,16 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from roamcheck.checker.support.storage.files import FileError, exists
+from roamcheck.checker.support.storage.files import (
+    MAX_MANIFEST_BYTES,
+    FileError,
+    exists,
+    read_bytes,
+)
 from roamcheck.checker.support.storage.manifests import reject_newer
 from roamcheck.checker.support.storage.resume import reuse_or_archive
 from roamcheck.nodes.errors import EngineSetupError
+from roamcheck.nodes.support.parsing import parse_json
 
 from .store import StoreError, as_store_error
 
@@ -120,17 +126,16 @@ def dumps(body: Mapping[str, Any]) -> str:
 
 
 def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
-    """Return the format marker and the verified contents. Raises FileError or StoreError."""
-    with as_store_error(str(path)):
-        text = path.read_bytes()
+    """Return the format marker and the verified contents. Raises FileError."""
+    text = read_bytes(str(path), MAX_MANIFEST_BYTES)
     marker = release = None
     try:
-        manifest = json.loads(text.decode("utf-8-sig"))
+        manifest = parse_json(text)
         marker = manifest.get("format")
         body = manifest["search"]
         release = body["about"].get("version")
         is_intact = checksum(dumps(body)) == manifest["checksum"]
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         is_intact = False
     # Check the release first: a newer release's manifest may only look damaged.
     reject_newer(path, marker, release)

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.model.support import formats
+from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.programs.live.planned import known_states, plans
 from roamcheck.programs.live.planned.plans import Plan
 
@@ -50,7 +51,7 @@ class Subtree(NamedTuple):
     def from_text(cls, text: str) -> Subtree:
         """Parse the JSON of `to_text`. Raises ValueError if it is malformed."""
         try:
-            data = json.loads(text)
+            data = parse_json(text)
             if data["format"] not in (formats.OUTCOMES, formats.OUTCOMES_1):
                 raise ValueError(f"expected the format {formats.OUTCOMES}")
             subtree = cls(frozenset(decoded(data["facts"])), dict(decoded(data["outcomes"])))

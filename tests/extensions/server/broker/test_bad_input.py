@@ -24,7 +24,7 @@ def frame(*message):
 
 BAD_LINES = {
     "invalid JSON": b"\xff{\n",
-    "recursion": b"[" * 100_000 + b"\n",
+    "nested too deeply": b"[" * 100_000 + b"\n",
     "exceeds the limit": b"x" * 4_200_000,
     FORMAT: b'{"hello": "s1"}\n',
     "name of a broker": HELLO.replace(b"raw", b"b2"),

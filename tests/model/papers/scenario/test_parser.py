@@ -310,14 +310,12 @@ INVALID_EDITS: list[tuple[str, str, str]] = [
     (
         '"per-entry"',
         "[" * 5000,
-        "nested too deeply; no value of a scenario needs more than three levels",
+        "is nested too deeply; at most 16 levels are read; no scenario needs that much",
     ),
-    ('"per-entry"', "a." * 1001, "65: more than 1000 dots on one line; break the line"),
     (
         '"per-entry"',
         "#" * (1 << 20),
-        f"{len(EXAMPLE) - 11 + (1 << 20)} bytes exceed the size limit; a scenario has at most"
-        " 1048576",
+        "has over 1,048,576 bytes, the most that are read; no scenario needs that much",
     ),
     (
         "name =",

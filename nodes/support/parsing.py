@@ -1,0 +1,89 @@
+"""Parse the JSON and TOML that come from outside, within limits of size and nesting.
+
+These functions lie in the lowest layer because both the checker and the server read such text.
+Every limit on input is listed in docs/reference/commands.md.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any
+
+# Python's default recursion limit, which also bounds the values that a node can log or send.
+MAX_JSON_NESTING = 1_000
+MAX_TOML_BYTES = 1 << 20
+MAX_TOML_NESTING = 16
+TOML_STRING_OR_COMMENT = (  # each also matches if it is never closed, which keeps the search linear
+    r'(?s)"""(?:[^"\\]+|\\.|"(?!""))*"{0,5}'
+    r"|'''.*?(?:'{3,5}|\Z)"
+    r'|"(?:[^"\\\n]+|\\.)*"?'
+    r"|'[^'\n]*'?"
+    r"|#[^\n]*"
+)
+
+
+class LimitError(ValueError):
+    """An input is beyond a limit. The message continues a sentence that names the input."""
+
+    @classmethod
+    def of_nesting(cls, levels: int) -> LimitError:
+        return cls(f"is nested too deeply; at most {levels:,} levels are read")
+
+    @classmethod
+    def of_size(cls, size: int, unit: str = "bytes") -> LimitError:
+        return cls(f"has over {size:,} {unit}, the most that are read")
+
+    @classmethod
+    def of_memory(cls) -> LimitError:
+        return cls("does not fit in the available memory")
+
+
+def parse_json(text: str | bytes, levels: int = MAX_JSON_NESTING, **options: Any) -> Any:
+    """Return the data of JSON text, whose size the caller has bounded. Raises ValueError.
+
+    `options` are those of `json.loads`.
+    """
+    try:
+        data = json.loads(text, **options)
+    except RecursionError:
+        raise LimitError.of_nesting(levels) from None
+    except MemoryError:
+        raise LimitError.of_memory() from None
+    if len(text) > 2 * levels:  # a level takes two brackets, so most lines need no test
+        limit_nesting(data, levels)
+    return data
+
+
+def parse_toml(text: str) -> dict[str, Any]:
+    """Return the tables of TOML text. Raises ValueError."""
+    import tomllib  # a check of a Python model never needs it
+
+    if len(text.encode("utf-8", "surrogatepass")) > MAX_TOML_BYTES:
+        raise LimitError.of_size(MAX_TOML_BYTES)
+    # tomllib takes time and memory quadratic in the parts of a dotted key or a table's header, so
+    # count those first. Outside strings and comments, only a key has several dots in a row.
+    bare = re.sub(TOML_STRING_OR_COMMENT, "x", text)
+    if re.search(rf"(?:\.[ \t]*[\w-]+[ \t]*){{{MAX_TOML_NESTING}}}", bare):
+        raise LimitError.of_nesting(MAX_TOML_NESTING)
+    try:
+        tables = tomllib.loads(text)
+    except RecursionError:
+        raise LimitError.of_nesting(MAX_TOML_NESTING) from None
+    limit_nesting(tables, MAX_TOML_NESTING)
+    return tables
+
+
+def limit_nesting(data: object, levels: int) -> None:
+    """Raise LimitError if lists and dicts are nested more than `levels` deep in `data`."""
+    containers: list[Any] = [[data]]
+    for _ in range(levels + 1):
+        containers = [
+            item
+            for container in containers
+            for item in (container.values() if isinstance(container, dict) else container)
+            if isinstance(item, dict | list)
+        ]
+        if not containers:
+            return
+    raise LimitError.of_nesting(levels)

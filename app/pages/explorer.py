@@ -17,7 +17,6 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
 from hashlib import sha256
-from html import escape
 from itertools import count
 from pathlib import Path
 from threading import Lock
@@ -43,6 +42,7 @@ from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming, e
 from roamcheck.checker.engines import auto
 from roamcheck.checker.explorer.lazy_graph import LazyGraph
 from roamcheck.checker.explorer.outlook import Lookahead, Prospect
+from roamcheck.checker.support.html import escape
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (

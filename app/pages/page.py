@@ -17,6 +17,7 @@ from importlib.resources import files
 
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import escape_controls
+from roamcheck.nodes.support.masking import masked, masked_data
 
 from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
 from .view import Arrow, Topology, TraceView, folded_view
@@ -229,7 +230,7 @@ def lifeline_headers(view: TraceView) -> Iterator[str]:
         kind = view.kinds[name]
         half = limit // 2
         label = name if len(name) <= limit else f"{name[:half]}…{name[-half + 1 :]}"
-        markup = f'data-node="{html.escape(name)}" title="{escape(name)}"'
+        markup = f'data-node="{html.escape(masked(name))}" title="{escape(name)}"'
         yield f'<button class="{kind}" {markup}>{escape(label)}</button>'
 
 
@@ -276,7 +277,7 @@ def step_items(view: TraceView, can_unfold: bool = True) -> Iterator[str]:
 
 def script_safe_json(data: object) -> str:
     """Return JSON that cannot close the <script> element that contains it."""
-    text = json.dumps(data, ensure_ascii=False, separators=(",", ":"))
+    text = json.dumps(masked_data(data), ensure_ascii=False, separators=(",", ":"))
     return escape_controls(text).replace("<", "\\u003c")
 
 

@@ -18,6 +18,7 @@ from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.support.masking import masked
 
 from .condition import ConditionError
 from .explorer import Explorer
@@ -91,7 +92,7 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
             return explorer.respond(render, *parse_query())
         except (ValueError, RoamcheckError, CallTimeout) as error:
             return bottle.HTTPError(
-                404, f"This URL does not describe an execution of the model: {error}"
+                404, masked(f"This URL does not describe an execution of the model: {error}")
             )
 
     @app.get(f"/{token}/")  # type: ignore[untyped-decorator]

@@ -12,6 +12,7 @@ from importlib import metadata
 from roamcheck import __version__, native
 from roamcheck.checker.support.storage import sources
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.support.masking import masked
 
 # These must have the same version on driver and executors, as must Python and roamcheck.
 PACKAGES = ("numpy", "pyarrow")
@@ -163,4 +164,6 @@ def python_exception(text: str) -> str:
 
 def shorten_message(text: str) -> str:
     """Strip the package from a leading exception name, and truncate the text."""
-    return re.sub(r"^(?:[\w$]+\.)+([A-Z][\w$]*): ", r"\1: ", text.strip())[:MAX_SUMMARY_LENGTH]
+    return re.sub(r"^(?:[\w$]+\.)+([A-Z][\w$]*): ", r"\1: ", masked(text.strip()))[
+        :MAX_SUMMARY_LENGTH
+    ]

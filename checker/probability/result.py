@@ -33,6 +33,7 @@ from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support.masking import masking
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.warning_codes import CodedWarning
 
@@ -84,9 +85,11 @@ class PropertyProbability:
             return ExitCode.HOLDS
         return ExitCode.VIOLATED if self.max_bounds.lower > at_most else ExitCode.UNDECIDED
 
+    @masking
     def __repr__(self) -> str:
         return f"<min {format_interval(self.min_bounds)}, max {format_interval(self.max_bounds)}>"
 
+    @masking
     def to_json(self) -> dict[str, Any]:
         return {
             "min": self.min,
@@ -180,6 +183,7 @@ class ProbabilityResult:
         lines = (line for line in without_lists(self.system.heading()) if line.startswith(ASSUMES))
         return [phrase for line in lines for phrase in line.removeprefix(ASSUMES).split("; ")]
 
+    @masking
     def to_json(self, at_most: float | str | None = None) -> dict[str, Any]:
         """Return the object that `--json` prints, with the verdicts for a threshold."""
         at_most = None if at_most is None else as_rate(at_most, "at_most")
@@ -213,6 +217,7 @@ class ProbabilityResult:
             "audit": self.audit and self.audit.to_json(),
         }
 
+    @masking
     def __repr__(self) -> str:
         return ProbabilityTable([self]).text()
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable, Sequence
 
+from roamcheck.nodes.support.masking import masked
+
 from .text import escape_controls
 
 STYLE = "text-align:left;vertical-align:top;white-space:pre-wrap;padding:2px 8px"
@@ -13,8 +15,8 @@ NO_MATH = "tex2jax_ignore mathjax_ignore"
 
 
 def escape(text: str) -> str:
-    """Return text for HTML or SVG, without markup and with visible control characters."""
-    return html.escape(escape_controls(text, keep="\n\t"))
+    """Return text for HTML or SVG, with no markup or secret, and visible control characters."""
+    return html.escape(escape_controls(masked(text), keep="\n\t"))
 
 
 def html_table(

@@ -9,6 +9,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from textwrap import wrap
 
+from roamcheck.nodes.support.masking import masked, secret_values, split_at_names
+
 ITEM = "  - "  # begins a line of a list
 # Control characters, line separators, bidirectional overrides, and what UTF-8 or XML cannot hold.
 CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
@@ -44,6 +46,7 @@ def format_ranges(numbers: tuple[int, ...]) -> str:
 
 def truncate(text: str, limit: int) -> str:
     """Shorten text to at most `limit` characters, ending in an ellipsis."""
+    text = masked(text)  # first, so that no part of a secret is left
     return text if len(text) <= limit else f"{text[: limit - 1]}…"
 
 
@@ -83,6 +86,7 @@ def wrap_lines(lines: Iterable[str]) -> list[str]:
 
 def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
     """Wrap `text` at spaces only, so names and paths stay whole. Continuations get `indent`."""
+    text = masked(text)  # first, since a secret may contain spaces
     if len(text) <= width:
         return [text]
     # A line break would end a quoted command, so its spaces are hidden from `wrap`.
@@ -97,9 +101,23 @@ def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
 
 
 def shell_command(*words: object) -> str:
-    """Return a command, or a part of one, that the shell splits into exactly these words."""
+    """Return a command, or a part of one, that the shell splits into exactly these words.
+
+    A secret is written as a variable, which the shell expands.
+    """
+    texts = (masked(str(word)) for word in words)
     if os.name == "nt":
         from .windows import powershell_word
 
-        return " ".join(powershell_word(str(word)) for word in words)
-    return shlex.join(map(str, words))
+        return " ".join(map(powershell_word, texts))
+    return " ".join(map(_posix_word, texts))
+
+
+def _posix_word(text: str) -> str:
+    first, *rest = split_at_names(text, secret_values())
+    if not rest:
+        return shlex.quote(text)
+    word = '"' + re.sub(r'([\\"$`])', r"\\\1", first)
+    for name, after in zip(rest[::2], rest[1::2], strict=True):
+        word += f'${name}"{shlex.quote(after)}"' if after else f"${name}"
+    return f'{word}"'.removesuffix('""')

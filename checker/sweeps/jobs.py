@@ -22,6 +22,7 @@ from roamcheck.checker.probability.rates import Loss
 from roamcheck.checker.support.winding_up import hurry_when, unfinished_shrinkings
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
+from roamcheck.nodes.support.masking import masked_data
 
 from .schema import JobRow, Row
 
@@ -145,8 +146,13 @@ def finding_key(key: str, seed: int, name: str) -> str:
     return signature(key, "finding", seed, name)
 
 
+# These columns must keep their text to be run again, or hold only roamcheck's own words. A trace is
+# masked by its writer, so that it still replays.
+UNMASKED = frozenset({"trace", "warning_traces", "scenario_text", "graph", "lines"})
+
+
 def run_job(execute: JobFunction, job: Job) -> Row:
-    """Run and time a job, and return its row with the columns of `schema.BOOKKEEPING`."""
+    """Run and time a job, and return its masked row with the columns of `schema.BOOKKEEPING`."""
     start_time = monotonic()
     unfinished = unfinished_shrinkings()
     try:
@@ -156,7 +162,8 @@ def run_job(execute: JobFunction, job: Job) -> Row:
             job = replace(job, attempt=PROVISIONAL)
     except Exception as error:
         row = {"error": describe_job_error(error)}
-    return {**without_executor_paths(row), **bookkeeping(job, start_time)}
+    row = masked_data(without_executor_paths(row), kept=UNMASKED)
+    return {**row, **bookkeeping(job, start_time)}
 
 
 def without_executor_paths(value: Any) -> Any:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from roamcheck.nodes.support.masking import masked
+
 from .ending import Counterexample
 
 
@@ -18,6 +20,6 @@ def assertion_error(
     message: str, *traces: Counterexample, kind: type[AssertionError] = AssertionError
 ) -> AssertionError:
     """Return an error with `traces`, which the pytest plugin saves if it fails a test."""
-    error = kind(message)
+    error = kind(masked(message))
     error.roamcheck_traces = AttachedTraces(traces)  # type: ignore[attr-defined]
     return error

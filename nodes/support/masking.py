@@ -17,7 +17,10 @@ import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cache, wraps
 from pathlib import Path
-from typing import Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+
+if TYPE_CHECKING:
+    from logging import LogRecord
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -107,7 +110,7 @@ class Secrets:
     def current(self) -> Secrets:
         """Return this object, after updating it if the environment has changed."""
         # Comparing the dict behind `os.environ` is far quicker than decoding its entries.
-        environment = vars(os.environ).get("_data", os.environ)
+        environment = getattr(os.environ, "_data", os.environ)
         if environment != self.environment:
             names = self.given | self.initial | secrets_among(os.environ.items())
             if names != self.names:
@@ -239,3 +242,24 @@ def masking(function: Callable[P, T]) -> Callable[P, T]:
         return masked_data(function(*args, **keywords))
 
     return wrapper
+
+
+def mask_record(record: LogRecord) -> bool:
+    """Mask a log record's message, and let it pass. This is a logging filter."""
+    if (message := masked(record.getMessage())) != record.getMessage():
+        record.msg, record.args = message, ()
+    return True
+
+
+def split_at_names(text: str, names: Collection[str]) -> list[str]:
+    """Split a masked text at each `$NAME`. The parts with odd indices are those names."""
+    choices = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
+    return re.split(rf"\$({choices})", text) if names else [text]
+
+
+def unmasked(text: str, names: Collection[str]) -> str:
+    """Return `text` with this process's values of these secrets, as far as it has them."""
+    values = secret_values()
+    parts = split_at_names(text, values.keys() & names)
+    parts[1::2] = (values[name] for name in parts[1::2])
+    return "".join(parts)

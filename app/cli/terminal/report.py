@@ -23,6 +23,7 @@ from roamcheck.checker.support.text import escape_controls, text_width, wrap_lin
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.support.masking import masked_data
 
 from .streams import CheckedStream, print_message
 
@@ -127,6 +128,7 @@ class JsonLines:
 
     def add(self, record: object) -> None:
         """Append `record` as one line."""
+        record = masked_data(record)
         if self.target == "-":
             # Readers of JSON expect UTF-8. In any other encoding, write non-ASCII as JSON escapes.
             is_utf8 = (sys.stdout.encoding or "utf-8").lower() == "utf-8"

@@ -9,6 +9,7 @@ from errno import EINVAL, EIO, EPIPE
 from typing import Any, TextIO
 
 from roamcheck.checker.support.text import escape_controls, wrap_lines
+from roamcheck.nodes.support.masking import masked
 
 
 def print_message(text: str, is_bad_input: bool | None = None) -> None:
@@ -19,7 +20,7 @@ def print_message(text: str, is_bad_input: bool | None = None) -> None:
     """
     if is_bad_input is None:
         is_bad_input = text.startswith("error:")
-    message = f"roamcheck: {text}"
+    message = f"roamcheck: {masked(text)}"
     if not is_bad_input:
         message = "\n".join(wrap_lines(message.expandtabs().split("\n")))
     print(escape_controls(message, keep="\n\t"), file=sys.stderr)
@@ -39,7 +40,7 @@ def null_stream() -> TextIO:
 
 
 class CheckedStream:
-    """A standard stream that discards all output after its first write error.
+    """A standard stream that masks secrets, and discards all output after its first write error.
 
     That error is raised as OutputError and ends the command, unless `is_optional` is set because
     the results also go elsewhere.
@@ -58,10 +59,11 @@ class CheckedStream:
 
     def write(self, text: str) -> int:
         try:
-            return self.stream.write(text)
+            # Libraries write b"" to see whether a stream is binary, and expect the stream's error.
+            self.stream.write(masked(text) if isinstance(text, str) else text)
         except OSError as error:
-            self._silence(error)
-            return len(text)  # the stream is optional, so the text counts as written
+            self._silence(error)  # returns if the stream is optional; the text counts as written
+        return len(text)
 
     def flush(self) -> None:
         try:

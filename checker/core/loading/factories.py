@@ -16,6 +16,7 @@ import roamcheck
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.support.inspection import is_a, stored_attribute, unwrapped
+from roamcheck.nodes.support.masking import unmasked
 
 BOOLEANS = {"true": True, "false": False}
 NOT_PARSED = (ValueError, SyntaxError, TypeError, MemoryError, RecursionError)
@@ -47,10 +48,13 @@ def stored_params(header: Mapping[str, Any]) -> dict[str, object]:
     """Return the `--set` parameters that are stored in the header of a trace or log.
 
     Only the parameters listed under "typed" will be converted to their annotated types. Releases up
-    to 0.9 did not write that list.
+    to 0.9 did not write that list. A secret gets the value that it has in this process, if any.
     """
     typed = header.get("typed") or ()
-    return {k: (ParamText if k in typed else StoredText)(v) for k, v in header["set"].items()}
+    texts = header["set"]
+    if isinstance(names := header.get("secrets"), list):
+        texts = {key: unmasked(str(text), [*map(str, names)]) for key, text in texts.items()}
+    return {k: (ParamText if k in typed else StoredText)(v) for k, v in texts.items()}
 
 
 def param_texts(params: Mapping[str, object]) -> dict[str, str]:

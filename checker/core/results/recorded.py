@@ -73,7 +73,7 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
         return replay_as_labelled(system, recording, model)
     except ReplayMismatch as error:
         is_long_sample = recording.header.seed is not None and len(recording.steps) > NUMBERED_STEPS
-        may_relabel = recording.is_followed_portably or is_long_sample
+        may_relabel = recording.is_followed_portably or is_long_sample or recording.secrets
         attempts = [(recording, "")] if may_relabel else []
         if corrected := recording.general_correction():
             attempts.append(corrected)
@@ -122,7 +122,7 @@ def relabellings(
         state = ticks[-1].after if ticks else state
         matches = []
         for index, step in enumerate(model.steps):
-            differing = {name for name, _ in {*step.arguments} ^ {*recorded.arguments}}
+            differing = recording.differing_arguments(recorded, step)
             may_match = recording.is_followed_portably or differing <= {"way"}
             if is_lenient:
                 may_match = differing <= {"way", "which"}

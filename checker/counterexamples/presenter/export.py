@@ -36,6 +36,7 @@ from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import State
 from roamcheck.nodes.interface import ClockedState, NodeState, unmarked
 from roamcheck.nodes.snapshot import Packet, Snapshot
+from roamcheck.nodes.support.masking import masked, masked_data
 from roamcheck.nodes.values.identity import attributes
 
 from .losses import unsent_lines
@@ -220,7 +221,7 @@ def mermaid_arrow(step: TraceStep, payload: Any, ids: dict[str, str]) -> str:
 
 def escape_mermaid(text: str) -> str:
     """Return text without the characters that Mermaid would read as syntax or markup."""
-    text = escape_controls(text, keep="\n").replace(";", ",")
+    text = escape_controls(masked(text), keep="\n").replace(";", ",")
     return re.sub(r"[#<>%&\n]", lambda match: f"#{ord(match[0])};", text)
 
 
@@ -274,7 +275,7 @@ def itf(trace: Trace) -> str:
         # The omitted state's action is kept as "back": the step that closes the cycle.
         states[-1]["#meta"]["back"] = states.pop()["#meta"]["action"]
         data["loop"] = trace.loop_start
-    return encode_line(data)
+    return encode_line(masked_data(data))
 
 
 def variable_names(slots: list[str]) -> list[str]:

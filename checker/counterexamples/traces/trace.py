@@ -39,6 +39,7 @@ from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.snapshot import Snapshot, unpack
+from roamcheck.nodes.support.masking import masking
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.violation import Violation
 
@@ -190,9 +191,11 @@ class TraceStep:
         """The step's choices and changes, as text and pages show them."""
         return self.presenter.displayed_changes(self)
 
+    @masking
     def __str__(self) -> str:
         return self.presenter.sentence(self)
 
+    @masking
     def __repr__(self) -> str:
         return f"<step {self.number}: {self}>"
 
@@ -507,6 +510,7 @@ class Trace:
             return self.silenced_timers
         return [*self.system.presenter.notes(self), *self.silenced_timers]
 
+    @masking
     def text(self, is_verbose: bool = False, *, is_whole: bool = False) -> str:
         """Return the trace as a result shows it, with "◆" at the step that best explains it.
 
@@ -580,6 +584,7 @@ class Trace:
         """Write the trace file, which `replay` reads."""
         write_text(Path(path), self.dumps())
 
+    @masking
     def __repr__(self) -> str:
         items = (f"{ITEM}{each}" for each in self.deviation_texts)
         deviations = [title, *items] if (title := self.deviations_title) else []

@@ -13,6 +13,7 @@ from roamcheck.model.interface import (
     Property,
     PropertyKind,
 )
+from roamcheck.nodes.support.masking import masked, masked_data
 from roamcheck.nodes.violation import Violation
 
 from .spaces import S, StateSpace
@@ -90,9 +91,9 @@ def is_same_violation(first: Violation | None, second: Violation | None) -> bool
     """Return whether two violations are equal, ignoring the order of their values.
 
     JSON does not keep that order. The time by which a deadline was missed is ignored too, since the
-    property itself does not return it.
+    property itself does not return it. A stored violation has its secrets masked.
     """
     if first is None or second is None:
         return first is second
-    ours, theirs = (dict(each.values) | {LATENESS: ""} for each in (first, second))
-    return first.conjunct == second.conjunct and ours == theirs
+    ours, theirs = (masked_data(dict(each.values)) | {LATENESS: ""} for each in (first, second))
+    return masked(first.conjunct) == masked(second.conjunct) and ours == theirs

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from hashlib import sha256
 from typing import Any
 
+from roamcheck.nodes.support.masking import masked
 from roamcheck.nodes.support.records import record
 
 MAX_STEM_BYTES = 200  # a file name has 255; the rest is for a hash, a number and a suffix
@@ -17,7 +18,7 @@ UNSAFE = r'/\\:*?"<>|\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff'  # on POSIX or
 
 def safe_stem(name: str) -> str:
     """Return `name` as one readable path component. Different names may give the same one."""
-    return _shorten(re.sub(rf"[\s{UNSAFE}]", "-", name).lstrip(".") or "-")
+    return _shorten(re.sub(rf"[\s{UNSAFE}]", "-", masked(name)).lstrip(".") or "-")
 
 
 def file_key(name: str) -> str:

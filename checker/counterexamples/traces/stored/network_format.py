@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import is_dataclass
 from enum import Enum
 from functools import partial
@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any
 from roamcheck import __version__
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.wording.readable import readable_repr
 from roamcheck.checker.support.hash_seed import RANDOM, sample_hash
 from roamcheck.checker.support.storage import jsonlines
 from roamcheck.model.compiler.layout import without_origin
@@ -42,6 +43,7 @@ from roamcheck.model.support.text import digest_text
 from roamcheck.nodes.learned import SHORT_WAITS
 from roamcheck.nodes.moments import CLOCK_SEEDS
 from roamcheck.nodes.snapshot import Digested
+from roamcheck.nodes.support.masking import masked, masked_data, secret_values, split_at_names
 from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
 
@@ -52,6 +54,7 @@ SlotText = Callable[[Any], str]
 
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 VERSION_2_KEYS = frozenset({"lanes", "clocks", "horizon_ticks"})
+USER_VALUES = {"set", "breach", "deviations"}  # the header's keys that may hold a secret
 
 
 class KnownTexts:
@@ -194,6 +197,25 @@ def dumps(trace: Trace, inputs: Mapping[str, Any]) -> str:
         }
         for step in trace.steps
     ]
+    # A library may read a variable that the model's own files never name.
+    values = [*trace.vectors[-1], *(step.message for step in trace.steps)]
+    return encode_lines(header, steps, map(readable_repr, values))
+
+
+def encode_lines(
+    header: dict[str, Any], steps: list[dict[str, Any]], shown: Iterable[str] = ()
+) -> str:
+    """Return the file's text with its secrets masked, and their names under "secrets".
+
+    Secrets in the texts `shown` are named too. A replay cannot expect the same digests if one of
+    them has another value.
+    """
+    if values := secret_values():
+        header = header | {key: masked_data(header[key]) for key in header.keys() & USER_VALUES}
+        steps = masked_data(steps, kept=("do", "digest"))
+        text = json.dumps([header, steps, *map(masked, shown)])
+        if names := {*header.get("secrets", ()), *split_at_names(text, values)[1::2]}:
+            header["secrets"] = sorted(names)
     return "".join(jsonlines.encode_line(line) + "\n" for line in [header, *steps])
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -68,7 +68,14 @@ PRIVATE_FIELDS = (
     " compared while a program's attribute holds one; record it again"
 )
 PLACEHOLDER = re.compile(r"<[^<>]*>")  # how a violation shows an object of a runtime
-TEXT_LISTS = ("exact_digests", "portable_digests", "keeps_dict_order", "excluded_failures", "typed")
+TEXT_LISTS = (
+    "secrets",
+    "exact_digests",
+    "portable_digests",
+    "keeps_dict_order",
+    "excluded_failures",
+    "typed",
+)
 # The header's keys and their types. Those that may be null may also be absent.
 HEADER_TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("network", "property", "digest"), (str,)),
@@ -104,6 +111,7 @@ class NetworkRecording(Recording):
     is_edited: bool = False  # whether the model has changed since
     is_summarized: bool = False  # whether nodes hold runtime internals, and are hashed by summary
     is_lenient: bool = False  # whether to accept states whose old digests cannot be reproduced
+    has_other_secrets: bool = False  # whether to accept any state, since a secret may differ
     # Yields the states that earlier releases may have reached by a step, each with the bug fix.
     released_states: Callable[[TraceStep], Iterable[tuple[State, str]]] = former_states
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
@@ -111,7 +119,11 @@ class NetworkRecording(Recording):
     @property
     def is_followed_portably(self) -> bool:
         may_differ = self.is_summarized or self.inputs.get("python") != PYTHON
-        return may_differ and bool(self.inputs.get("portable_digests"))
+        return self.has_other_secrets or (may_differ and bool(self.inputs.get("portable_digests")))
+
+    @property
+    def secrets(self) -> Sequence[str]:
+        return self.inputs.get("secrets") or ()
 
     @property
     def is_unconfirmed(self) -> bool:
@@ -137,6 +149,8 @@ class NetworkRecording(Recording):
         A newer file also has `exact_digests`, which distinguish types; both digests must then
         match. An older file may have hashed a text that was cached by equality.
         """
+        if self.has_other_secrets:
+            return True
         state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
         if self.is_lenient and (self.predates_moving_clocks() or lacks_released_digest(state)):
             return True
@@ -196,6 +210,10 @@ class NetworkRecording(Recording):
         )
 
     def general_correction(self) -> tuple[Recording, str] | None:
+        if self.secrets and not self.is_edited:  # after an edit, the secret may not be the cause
+            names = " or ".join(f"${name}" for name in self.secrets)
+            reason = f"{names} had another value, so only the steps and the property are compared"
+            return replace(self, has_other_secrets=True), reason
         if not self.is_summarized or self.inputs["format"] == NETWORK_TRACE_3:
             return None
         reason = MOVING_CLOCKS if self.predates_moving_clocks() else PRIVATE_FIELDS

@@ -5,12 +5,15 @@ A file has a label for each step, and a digest of each state.
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
-from roamcheck.model.interface import Model, State
+from roamcheck.model.interface import Model, State, Step
+from roamcheck.nodes.support.masking import split_at_names
 from roamcheck.nodes.violation import Violation
 
 if TYPE_CHECKING:
@@ -71,6 +74,21 @@ class Recording(ABC):
 
     def stored_digest(self, number: int) -> str:
         return self.steps[number - 1].digest if number else self.header.digest
+
+    @property
+    def secrets(self) -> Sequence[str]:
+        """The names of the secrets on which the states may depend. The file has them masked."""
+        return ()
+
+    def differing_arguments(self, recorded: RecordedStep, step: Step) -> set[str]:
+        """Return the arguments in which two labels differ. A masked secret matches any text."""
+        differing = {name for name, _ in {*step.arguments} ^ {*recorded.arguments}}
+        actual = dict(step.arguments)
+        for name, text in recorded.arguments if self.secrets else ():
+            pattern = ".*".join(map(re.escape, split_at_names(text, self.secrets)[::2]))
+            if name in actual and re.fullmatch(pattern, actual[name], re.DOTALL):
+                differing.discard(name)
+        return differing
 
     def has_message(self, step: TraceStep) -> bool:
         """Return whether an executed step consumed the recorded message."""

@@ -17,11 +17,11 @@ from roamcheck.checker.core.system import System
 from roamcheck.checker.counterexamples.traces.elapsed import tick_seconds
 from roamcheck.checker.counterexamples.traces.stored.network_format import (
     deviation_record,
+    encode_lines,
     lane_count,
 )
 from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.checker.support.storage.jsonlines import encode_line
 from roamcheck.model.classes.calls import Tape
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model, Step, StepKind
@@ -59,7 +59,7 @@ def encode_failure(failure: UnconfirmedFailure, system: System, model: Model) ->
         header["deviations"] = [*map(deviation_record, failure.deviations)]
     steps = [failure.steps[turn.step] for turn in failure.turns]
     lines = [{"do": step.action, **dict(step.arguments), "digest": ""} for step in steps]
-    return "".join(encode_line(line) + "\n" for line in [header, *lines])
+    return encode_lines(header, lines)
 
 
 def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:

@@ -14,7 +14,7 @@ from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.support.storage.files import read_text
 from roamcheck.model.papers.scenario.parser import parse_tables
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.support.parsing import MAX_TOML_BYTES
+from roamcheck.nodes.support.toml import MAX_TOML_BYTES
 
 # These match a key that begins a line or a table's name, with any quotes and in any letter case.
 KEY = rb"(?im)(?:^|\r)[^\w#\r\n]*"

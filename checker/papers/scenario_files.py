@@ -12,8 +12,8 @@ from typing import Any
 from roamcheck.checker.support.storage.files import FileError, exists, read_text
 from roamcheck.model.papers.scenario import Scenario, parse_scenario
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.support.parsing import MAX_TOML_BYTES, parse_toml
 from roamcheck.nodes.support.quoting import printable
+from roamcheck.nodes.support.toml import MAX_TOML_BYTES, parse_toml
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 
 from .config import KNOWN_READINGS

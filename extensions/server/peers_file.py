@@ -10,8 +10,8 @@ from tomllib import TOMLDecodeError
 from typing import Any, TypeVar
 
 from roamcheck.nodes.errors import NOT_UTF8, UsageError
-from roamcheck.nodes.support.parsing import MAX_TOML_BYTES, parse_toml
 from roamcheck.nodes.support.quoting import printable, show
+from roamcheck.nodes.support.toml import MAX_TOML_BYTES, parse_toml
 
 Address = tuple[str, int]  # host and port
 EXAMPLE = 'b1 = "127.0.0.1:7001"'

@@ -1,26 +1,16 @@
-"""Parse the JSON and TOML that come from outside, within limits of size and nesting.
+"""Parse JSON that comes from outside, and word the refusal of any input that is beyond a limit.
 
-These functions lie in the lowest layer because both the checker and the server read such text.
+This module and `toml.py` lie in the lowest layer because both the checker and the server use them.
 Every limit on input is listed in docs/reference/commands.md.
 """
 
 from __future__ import annotations
 
 import json
-import re
 from typing import Any
 
 # Python's default recursion limit, which also bounds the values that a node can log or send.
 MAX_JSON_NESTING = 1_000
-MAX_TOML_BYTES = 1 << 20
-MAX_TOML_NESTING = 16
-TOML_STRING_OR_COMMENT = (  # each also matches if it is never closed, which keeps the search linear
-    r'(?s)"""(?:[^"\\]+|\\.|"(?!""))*"{0,5}'
-    r"|'''.*?(?:'{3,5}|\Z)"
-    r'|"(?:[^"\\\n]+|\\.)*"?'
-    r"|'[^'\n]*'?"
-    r"|#[^\n]*"
-)
 
 
 class LimitError(ValueError):
@@ -53,25 +43,6 @@ def parse_json(text: str | bytes, levels: int = MAX_JSON_NESTING, **options: Any
     if len(text) > 2 * levels:  # a level takes two brackets, so most lines need no test
         limit_nesting(data, levels)
     return data
-
-
-def parse_toml(text: str) -> dict[str, Any]:
-    """Return the tables of TOML text. Raises ValueError."""
-    import tomllib  # a check of a Python model never needs it
-
-    if len(text.encode("utf-8", "surrogatepass")) > MAX_TOML_BYTES:
-        raise LimitError.of_size(MAX_TOML_BYTES)
-    # tomllib takes time and memory quadratic in the parts of a dotted key or a table's header, so
-    # count those first. Outside strings and comments, only a key has several dots in a row.
-    bare = re.sub(TOML_STRING_OR_COMMENT, "x", text)
-    if re.search(rf"(?:\.[ \t]*[\w-]+[ \t]*){{{MAX_TOML_NESTING}}}", bare):
-        raise LimitError.of_nesting(MAX_TOML_NESTING)
-    try:
-        tables = tomllib.loads(text)
-    except RecursionError:
-        raise LimitError.of_nesting(MAX_TOML_NESTING) from None
-    limit_nesting(tables, MAX_TOML_NESTING)
-    return tables
 
 
 def limit_nesting(data: object, levels: int) -> None:

@@ -18,7 +18,7 @@ from roamcheck.checker.logs import lines, reader
 from roamcheck.checker.support.storage import files
 from roamcheck.checker.sweeps.stores import parquet
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.support import parsing
+from roamcheck.nodes.support import parsing, toml
 from roamcheck.server import auth, cluster, secret, wire
 from roamcheck.server.broker import content, service
 from support.commands import roamcheck
@@ -27,20 +27,25 @@ MANUAL = Path(__file__).parents[2] / "docs/reference/commands.md"
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 MAX_REQUEST_BYTES = 64 << 10  # of the standard library's server
 ROWS = {
-    "Scenario or peers file": [parsing.MAX_TOML_BYTES, parsing.MAX_TOML_NESTING],
+    "Scenario or peers file": [toml.MAX_TOML_BYTES, toml.MAX_TOML_NESTING],
     "Python file": [projects.MAX_SOURCE_BYTES],
-    "Graph": [size_limit.MAX_GIVEN_NODES, size_limit.MAX_CHARACTERS, size_limit.MAX_NESTING],
-    "Row of a graph's table": [size_limit.MAX_ROW_CHARACTERS],
+    "Graph": [
+        *(size_limit.MAX_GIVEN_NODES, size_limit.MAX_CHARACTERS),
+        *(size_limit.MAX_ROW_CHARACTERS, size_limit.MAX_NESTING),
+    ],
     "Other JSON": [parsing.MAX_JSON_NESTING],
     "Trace": [files.MAX_TRACE_BYTES],
     "Logs of one run": [reader.MAX_TOTAL_BYTES, lines.MAX_LINE_BYTES],
-    "Manifest of a sweep or checkpoint": [files.MAX_MANIFEST_BYTES],
-    "A sweep's Parquet file, uncompressed": [parquet.MAX_UNPACKED_BYTES],
+    "Sweep or checkpoint": [files.MAX_MANIFEST_BYTES, parquet.MAX_UNPACKED_BYTES],
     "Secret": [secret.MAX_BYTES],
-    "Line to a node": [wire.MAX_LINE_BYTES, service.MAX_LIST_LINE_BYTES, auth.MAX_HANDSHAKE_BYTES],
-    "Reply to `run`": [cluster.MAX_REPLY_BYTES],
-    "Event": [content.MAX_EVENT_BYTES, content.MAX_PAYLOAD_DEPTH],
-    "A client's filters": [content.MAX_FILTERS, content.MAX_FILTER_BYTES],
+    "Network line": [
+        *(wire.MAX_LINE_BYTES, service.MAX_LIST_LINE_BYTES),
+        *(auth.MAX_HANDSHAKE_BYTES, cluster.MAX_REPLY_BYTES),
+    ],
+    "Broker's client": [
+        *(content.MAX_EVENT_BYTES, content.MAX_PAYLOAD_DEPTH),
+        *(content.MAX_FILTERS, content.MAX_FILTER_BYTES),
+    ],
     "Request to `explore`": [MAX_REQUEST_BYTES, condition.MAX_LENGTH],
 }
 MODEL = """
@@ -159,10 +164,10 @@ def test_a_long_line_is_refused_anywhere_in_a_log(before, after, create, monkeyp
 def test_input_at_the_limits_is_read():
     assert parsing.parse_json("[" * 100 + "1" + "]" * 100, levels=100)
     assert parsing.parse_json(json.dumps(["[" * 5_000]))
-    assert parsing.parse_toml(".".join("a" * 16) + " = 1.5")
+    assert toml.parse_toml(".".join("a" * 16) + " = 1.5")
     for quote in ("'", '"', "'''", '"""'):
-        assert parsing.parse_toml(f"a = {quote}{KEY}{quote} # {KEY}") == {"a": KEY}
-    assert parsing.parse_toml(f"a = [{'1.5, ' * 5_000}]")
+        assert toml.parse_toml(f"a = {quote}{KEY}{quote} # {KEY}") == {"a": KEY}
+    assert toml.parse_toml(f"a = [{'1.5, ' * 5_000}]")
     graph = '<graphml><graph><node id="a"/></graph></graphml>'
     assert [*reading.parse(f'<!DOCTYPE graphml SYSTEM "graphml.dtd">{graph}', ".xml")] == ["a"]
 

@@ -353,7 +353,7 @@ def import_statements(path: Path) -> list[ast.Import | ast.ImportFrom]:
     except (SyntaxError, ValueError, LookupError):
         return []  # importing the file reports the error
     except (RecursionError, MemoryError):  # the parser raises either when its stack is full
-        raise ModelError(f"{path}: is too large or nested too deeply for Python") from None
+        raise ModelError(f"{path}: is too large or nested too deeply; split it") from None
     for node in queue:  # the queue grows during the loop; expressions hold no imports
         queue += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
     return [node for node in queue if isinstance(node, ast.Import | ast.ImportFrom)]

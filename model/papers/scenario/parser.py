@@ -16,8 +16,9 @@ from typing import Final
 from roamcheck.model.support import formats
 from roamcheck.model.support.format_versions import newer_version_problem
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.support import parsing
+from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable, show
+from roamcheck.nodes.support.toml import parse_toml
 from roamcheck.nodes.warning_labels import accepted_label
 from roamcheck.spec.filters import (
     Filter,
@@ -124,8 +125,8 @@ def parse_scenario(
 def parse_tables(text: str, where: str) -> dict[str, object]:
     """Return the tables of a scenario's TOML text, unchecked. Raises ScenarioError."""
     try:
-        return parsing.parse_toml(text)
-    except parsing.LimitError as error:
+        return parse_toml(text)
+    except LimitError as error:
         raise ScenarioError(where, None, str(error), "no scenario needs that much") from None
     except ValueError as error:
         # tomllib raises a plain ValueError for an integer beyond the limit on digits.

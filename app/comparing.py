@@ -20,7 +20,7 @@ from .sweep_setup import local_folder, require_extra
 
 if TYPE_CHECKING:
     from roamcheck.checker.sweeps.comparison.result import Comparison
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 
 LOG = logging.getLogger("roamcheck")
 

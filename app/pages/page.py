@@ -17,7 +17,7 @@ from importlib.resources import files
 
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import escape_controls
-from roamcheck.nodes.support.masking import masked, masked_data
+from roamcheck.nodes.masking import masked, masked_data
 
 from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
 from .view import Arrow, Topology, TraceView, folded_view

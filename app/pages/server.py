@@ -18,7 +18,7 @@ from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 
 from .condition import ConditionError
 from .explorer import Explorer

@@ -12,7 +12,7 @@ from importlib import metadata
 from roamcheck import __version__, native
 from roamcheck.checker.support.storage import sources
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 
 # These must have the same version on driver and executors, as must Python and roamcheck.
 PACKAGES = ("numpy", "pyarrow")

@@ -24,7 +24,7 @@ from roamcheck.checker.support.storage.scratch import scratch
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.nodes.errors import EngineSetupError, UsageError
-from roamcheck.nodes.support.masking import hide
+from roamcheck.nodes.masking import hide
 
 from .failures import summarize_error
 from .gateway import Gateway, Site, read_site

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.support.masking import hide
+from roamcheck.nodes.masking import hide
 from roamcheck.nodes.support.quoting import printable
 
 LOG = logging.getLogger("roamcheck")

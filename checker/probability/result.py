@@ -33,7 +33,7 @@ from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.support.masking import masking
+from roamcheck.nodes.masking import masking
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.warning_codes import CodedWarning
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable, Sequence
 
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 
 from .text import escape_controls
 

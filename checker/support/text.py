@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from textwrap import wrap
 
-from roamcheck.nodes.support.masking import masked, secret_values, split_at_names
+from roamcheck.nodes.masking import masked, secret_values, split_at_names
 
 ITEM = "  - "  # begins a line of a list
 # Control characters, line separators, bidirectional overrides, and what UTF-8 or XML cannot hold.

@@ -22,7 +22,7 @@ from roamcheck.checker.probability.rates import Loss
 from roamcheck.checker.support.winding_up import hurry_when, unfinished_shrinkings
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
-from roamcheck.nodes.support.masking import masked_data
+from roamcheck.nodes.masking import masked_data
 
 from .schema import JobRow, Row
 
@@ -162,7 +162,7 @@ def run_job(execute: JobFunction, job: Job) -> Row:
             job = replace(job, attempt=PROVISIONAL)
     except Exception as error:
         row = {"error": describe_job_error(error)}
-    row = masked_data(without_executor_paths(row), kept=UNMASKED)
+    row = without_executor_paths(masked_data(row, kept=UNMASKED))
     return {**row, **bookkeeping(job, start_time)}
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 
 from .ending import Counterexample
 

@@ -1,6 +1,7 @@
 """No output has a secret of the environment or of Spark's settings, and traces still replay."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 import roamcheck as api
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.results.replay import Execution
-from roamcheck.nodes.support import masking
+from roamcheck.nodes import masking
 from support.commands import roamcheck
 
 SECRET = "Zq81-made-up-Xk47Lp09Vw23Hn65Tb"
@@ -178,3 +179,23 @@ def test_an_error_does_not_repeat_a_spark_secret(words):
     shown = output("check", "plain.py", "--engine", "spark", *words, *twice, code=2)
     assert "$" in shown
     assert "made-up" not in shown
+
+
+def test_a_secret_that_names_a_node_changes_no_verdict(monkeypatch):
+    pytest.importorskip("pyarrow")
+    Path("served.py").write_text(re.sub(r"\bserver\b", "zebrahorse", PROGRAMS))
+    Path("plain.py").write_text(
+        NODES.replace("server", "zebrahorse").replace("quiet", "zebraquiet")
+    )
+    monkeypatch.setenv("DB_PASSWORD", "zebrahorse")
+    monkeypatch.setenv("DB_SECRET", "zebraquiet")
+    local = "--master", "none", "--workers", 1
+    output("sweep", "served.py", "--deviations", 1, *local, "--out", "d.d", code=1)
+    output("sweep", "plain.py", "--set", "raises=False", *local, "--out", "s.d", code=1)
+    output("report", "s.d", "--html", "s.html", code=1)
+    output("check", "plain.py", code=1)
+    (trace,) = Path().glob("roamcheck-traces/*.jsonl")
+    for name in ("DB_PASSWORD", "DB_SECRET"):
+        assert "had another value" not in output("replay", trace, "--model", "plain.py", code=0)
+        monkeypatch.delenv(name)
+    output("replay", trace, "--model", "plain.py", code=0)

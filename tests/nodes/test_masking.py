@@ -10,8 +10,8 @@ import pytest
 
 from roamcheck.checker.counterexamples.wording.shortening import cut_middle
 from roamcheck.checker.support.text import shell_command, wrap_words
-from roamcheck.nodes.support import masking
-from roamcheck.nodes.support.masking import hide, masked, masked_data
+from roamcheck.nodes import masking
+from roamcheck.nodes.masking import Verbatim, hide, masked, masked_data
 
 PLAIN = "made-up-4711"
 AWKWARD = 'it\'s <ü>\\"4 7&1/1"'
@@ -39,9 +39,9 @@ def test_a_secret_is_shown_by_its_name(name, value, monkeypatch):
         ("PAY_TOKEN", "seven77"),
         ("TOKEN_LIFETIME", "86400000"),
         ("TOKENIZER_MODEL", "bert-base-2"),
-        ("PWD", "/home/ann/work"),
-        ("SSH_AUTH_SOCK", "/tmp/agent.4711"),
-        ("PASSWORD_STORE_DIR", "/home/ann/work"),
+        ("PWD", "/srv/project"),
+        ("SSH_AUTH_SOCK", "/run/agent.4711"),
+        ("PASSWORD_STORE_DIR", "/srv/project"),
         ("MY_TOKEN", "delivered"),
         ("MY_TOKEN", "violated"),
     ],
@@ -107,3 +107,9 @@ def test_a_shell_expands_a_masked_command_to_the_same_words(monkeypatch):
     command = shell_command("printf", r"%s\n", *words)
     assert "<ü>" not in command
     assert subprocess.check_output(["sh", "-c", command], text=True).splitlines() == words
+
+
+def test_data_is_masked_except_where_it_must_be_read_back(monkeypatch):
+    monkeypatch.setenv("MY_SECRET", PLAIN)
+    row = {"error": [PLAIN], "trace": PLAIN, "result": Verbatim(PLAIN)}
+    assert masked_data(row, kept=["trace"]) == row | {"error": ["$MY_SECRET"]}

@@ -23,7 +23,7 @@ from roamcheck.checker.support.text import escape_controls, text_width, wrap_lin
 from roamcheck.checker.verdicts.ending import Ending
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.errors import UsageError
-from roamcheck.nodes.support.masking import masked_data
+from roamcheck.nodes.masking import masked_data
 
 from .streams import CheckedStream, print_message
 

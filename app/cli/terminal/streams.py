@@ -9,7 +9,7 @@ from errno import EINVAL, EIO, EPIPE
 from typing import Any, TextIO
 
 from roamcheck.checker.support.text import escape_controls, wrap_lines
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 
 
 def print_message(text: str, is_bad_input: bool | None = None) -> None:

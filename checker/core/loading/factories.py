@@ -15,8 +15,8 @@ from typing import Any
 import roamcheck
 from roamcheck.model.network import ALL, Network
 from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.masking import unmasked
 from roamcheck.nodes.support.inspection import is_a, stored_attribute, unwrapped
-from roamcheck.nodes.support.masking import unmasked
 
 BOOLEANS = {"true": True, "false": False}
 NOT_PARSED = (ValueError, SyntaxError, TypeError, MemoryError, RecursionError)

@@ -35,8 +35,8 @@ from roamcheck.checker.verdicts.failures import INDENT
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import State
 from roamcheck.nodes.interface import ClockedState, NodeState, unmarked
+from roamcheck.nodes.masking import masked, masked_data
 from roamcheck.nodes.snapshot import Packet, Snapshot
-from roamcheck.nodes.support.masking import masked, masked_data
 from roamcheck.nodes.values.identity import attributes
 
 from .losses import unsent_lines

@@ -38,8 +38,8 @@ from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import Learned
+from roamcheck.nodes.masking import masking
 from roamcheck.nodes.snapshot import Snapshot, unpack
-from roamcheck.nodes.support.masking import masking
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.violation import Violation
 

@@ -13,7 +13,7 @@ from roamcheck.model.interface import (
     Property,
     PropertyKind,
 )
-from roamcheck.nodes.support.masking import masked, masked_data
+from roamcheck.nodes.masking import masked, masked_data
 from roamcheck.nodes.violation import Violation
 
 from .spaces import S, StateSpace

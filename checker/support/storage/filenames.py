@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from hashlib import sha256
 from typing import Any
 
-from roamcheck.nodes.support.masking import masked
+from roamcheck.nodes.masking import masked
 from roamcheck.nodes.support.records import record
 
 MAX_STEM_BYTES = 200  # a file name has 255; the rest is for a hash, a number and a suffix

@@ -41,9 +41,9 @@ from roamcheck.model.support.formats import (
 )
 from roamcheck.model.support.text import digest_text
 from roamcheck.nodes.learned import SHORT_WAITS
+from roamcheck.nodes.masking import masked, masked_data, secret_values, split_at_names
 from roamcheck.nodes.moments import CLOCK_SEEDS
 from roamcheck.nodes.snapshot import Digested
-from roamcheck.nodes.support.masking import masked, masked_data, secret_values, split_at_names
 from roamcheck.nodes.values.identity import SCALARS, canonical
 from roamcheck.nodes.violation import Violation
 

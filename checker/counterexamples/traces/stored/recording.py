@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.interface import Model, State, Step
-from roamcheck.nodes.support.masking import split_at_names
+from roamcheck.nodes.masking import split_at_names
 from roamcheck.nodes.violation import Violation
 
 if TYPE_CHECKING:

@@ -3,10 +3,6 @@
 A secret is the value of an environment variable or Spark property whose name says so, as in Spark's
 `spark.redaction.regex`. The model always computes with the real value: only finished text is
 masked.
-
-By then a value may have been escaped, encoded or cut. So each secret has several *spellings*, such
-as its `repr` and its Base64, and a text is searched for any *piece* that it shares with a spelling.
-`is_telling` decides which pieces are masked.
 """
 
 from __future__ import annotations
@@ -14,7 +10,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cache, wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
@@ -22,16 +18,14 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 if TYPE_CHECKING:
     from logging import LogRecord
 
+    from .secret_spellings import SpellingIndex
+
 P = ParamSpec("P")
 T = TypeVar("T")
-Span = tuple[int, int, str]  # the start and end of a piece in a text, and the secret's name
 
 # Spark's words, and some more that are usual for variables.
 WORDS = "secret|passw(?:or)?d|passphrase|token(?!i[sz])|(?:access|account|api|private)[._-]?key"
 MIN_LENGTH = 8  # of a secret
-MIN_PIECE = 12  # of a piece that no ellipsis marks as cut; a shorter one may be a coincidence
-GRAM = 4  # the characters that are looked up at a time, and so the shortest piece
-ELLIPSIS = r"""['"]?(?:…|\.\.\.)['"]?"""  # a long bytes literal is shown as b'head'…'tail'
 JSON_STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
 OWN_PACKAGES = ("app", "checker", "model", "nodes", "spec")
 
@@ -55,7 +49,7 @@ def is_own_word(value: str) -> bool:
     """
     if not re.fullmatch(r"[A-Za-z][a-z_-]{,24}|[A-Z]{,12}", value):
         return False
-    root = Path(__file__).parents[2]
+    root = Path(__file__).parents[1]
     sources = (path for package in OWN_PACKAGES for path in (root / package).rglob("*.py"))
     return any(value.encode() in path.read_bytes() for path in sources)
 
@@ -70,32 +64,6 @@ def secrets_among(settings: Iterable[tuple[str, str]]) -> dict[str, str]:
     }
 
 
-def spellings(value: str) -> set[str]:
-    """Return the texts that stand for `value` after it has been escaped or encoded."""
-    from base64 import b64encode, urlsafe_b64encode
-    from html import escape
-    from urllib.parse import quote, quote_plus
-
-    def escaped(text: str) -> Iterator[str]:
-        for literal in (repr(text), repr(os.fsencode(text))[1:]):
-            yield literal[1:-1]
-            yield re.sub(r"(?<!\\)'", r"\\'", literal[1:-1])  # beside a double quote
-        yield from (json.dumps(text, ensure_ascii=each)[1:-1] for each in (True, False))
-        yield escape(text)
-
-    data = os.fsencode(value)
-    texts = {value, " ".join(value.split()), quote(data), quote(data, ""), quote_plus(data)}
-    for _ in range(2):  # as for JSON in a bytes literal
-        texts |= {each for text in texts for each in escaped(text)}
-    # Base64 encodes three bytes at a time, and the secret may start at any of them, as it does in
-    # "user:password". Leave out the characters that also depend on the neighbouring bytes.
-    for shift in range(3):
-        for encode in (b64encode, urlsafe_b64encode):
-            end = (shift + len(data)) * 8 // 6
-            texts.add(encode(bytes(shift) + data)[(shift * 8 + 5) // 6 : end].decode())
-    return texts
-
-
 class Secrets:
     """The secrets of this process, and an index of their spellings."""
 
@@ -105,7 +73,7 @@ class Secrets:
         self.initial = secrets_among(os.environ.items())
         self.environment: dict[Any, Any] | None = None  # what the index was built from
         self.names: dict[str, str] = {}  # by value
-        self.grams: dict[str, list[tuple[str, int, str]]] = {}  # to spelling, offset and name
+        self.index: SpellingIndex | None = None  # None while there is no secret
 
     def current(self) -> Secrets:
         """Return this object, after updating it if the environment has changed."""
@@ -114,64 +82,12 @@ class Secrets:
         if environment != self.environment:
             names = self.given | self.initial | secrets_among(os.environ.items())
             if names != self.names:
-                self.grams = index_of(names)
+                from .secret_spellings import SpellingIndex
+
+                self.index = SpellingIndex(names) if names else None
                 self.names = names
             self.environment = dict(environment)
         return self
-
-    def spans(self, text: str) -> list[Span]:
-        """Return the pieces of `text` that must be masked, in order. They may overlap."""
-        # A piece of 2 * GRAM - 1 characters covers one of these positions. A shorter piece counts
-        # only beside an ellipsis.
-        positions = [*range(0, len(text), GRAM)]
-        cuts = [*re.finditer(ELLIPSIS, text)] if "…" in text or "..." in text else []
-        positions += (place for cut in cuts for place in (max(cut.start() - GRAM, 0), cut.end()))
-        edges = {edge for cut in cuts for edge in cut.span()}
-        found: list[Span] = []
-        seen: dict[tuple[str, int], range] = {}  # by spelling and alignment, the last piece
-        for position in positions:
-            for spelling, offset, name in self.grams.get(text[position : position + GRAM], ()):
-                origin = position - offset  # where the whole spelling would begin in the text
-                if position not in seen.get((spelling, origin), ()):
-                    seen[spelling, origin] = piece = shared_piece(text, position, spelling, origin)
-                    if is_telling(text, piece, range(origin, origin + len(spelling)), edges):
-                        found.append((piece.start, piece.stop, name))
-        return sorted(found, key=lambda span: (span[0], -span[1]))
-
-
-def index_of(names: Mapping[str, str]) -> dict[str, list[tuple[str, int, str]]]:
-    """Map every GRAM characters of the secrets' spellings to the places where they occur."""
-    grams: dict[str, list[tuple[str, int, str]]] = {}
-    for value, name in names.items():
-        for spelling in sorted(spellings(value)):
-            for offset in range(len(spelling) - GRAM + 1):
-                gram = spelling[offset : offset + GRAM]
-                if not gram.isspace():  # it would match all indentation
-                    grams.setdefault(gram, []).append((spelling, offset, name))
-    return grams
-
-
-def shared_piece(text: str, position: int, spelling: str, origin: int) -> range:
-    """Return the range around `position` in which `text` agrees with `spelling` put at `origin`."""
-    start = stop = position
-    while start > max(origin, 0) and text[start - 1] == spelling[start - 1 - origin]:
-        start -= 1
-    while stop < min(origin + len(spelling), len(text)) and text[stop] == spelling[stop - origin]:
-        stop += 1
-    return range(start, stop)
-
-
-def is_telling(text: str, piece: range, whole: range, edges: Collection[int]) -> bool:
-    """Return whether a piece of a spelling comes from the secret, and is no coincidence.
-
-    `whole` is where the uncut spelling would stand, and `edges` are the ends of the ellipses. A
-    piece counts if it lacks only what an ellipsis replaces, or if it is long and no ordinary words.
-    """
-    has_start = piece.start == whole.start or piece.start in edges
-    has_end = piece.stop == whole.stop or piece.stop in edges
-    if has_start and has_end:
-        return True
-    return len(piece) >= MIN_PIECE and bool(re.search(r"[A-Z\d]", text[piece.start : piece.stop]))
 
 
 SECRETS = Secrets()
@@ -194,7 +110,8 @@ def secret_values() -> dict[str, str]:
 
 def masked(text: str) -> str:
     """Return `text` with `$NAME` in place of each secret. A JSON object stays valid."""
-    if not SECRETS.current().grams or not (spans := SECRETS.spans(text)):
+    index = SECRETS.current().index
+    if index is None or not (spans := index.spans(text)):
         return text
     if is_json_object(text):
         return re.sub(JSON_STRING, masked_literal, text)
@@ -221,6 +138,10 @@ def masked_literal(literal: re.Match[str]) -> str:
     return literal[0] if shown == text else json.dumps(shown)
 
 
+class Verbatim(str):
+    """A text that `masked_data` leaves alone, since a search continues from its exact contents."""
+
+
 def masked_data(value: T, kept: Collection[str] = ()) -> T:
     """Return nested dicts and lists with their strings masked, except under the keys in `kept`."""
 
@@ -229,9 +150,9 @@ def masked_data(value: T, kept: Collection[str] = ()) -> T:
             return {copy(key): each if key in kept else copy(each) for key, each in item.items()}
         if type(item) in (list, tuple):
             return type(item)(map(copy, item))
-        return masked(item) if isinstance(item, str) else item
+        return masked(item) if isinstance(item, str) and type(item) is not Verbatim else item
 
-    return copy(value) if SECRETS.current().grams else value
+    return copy(value) if SECRETS.current().names else value
 
 
 def masking(function: Callable[P, T]) -> Callable[P, T]:

@@ -15,7 +15,6 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.model.support import formats
-from roamcheck.nodes.masking import Verbatim
 from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.programs.live.planned import known_states, plans
 from roamcheck.programs.live.planned.plans import Plan
@@ -46,8 +45,7 @@ class Subtree(NamedTuple):
 
     def to_text(self) -> str:
         parts = {name: encoded(value) for name, value in self._asdict().items()}
-        # A node's name may equal a secret. With that masked, the plans would no longer apply.
-        return Verbatim(json.dumps({"format": formats.OUTCOMES, **parts}, separators=(",", ":")))
+        return json.dumps({"format": formats.OUTCOMES, **parts}, separators=(",", ":"))
 
     @classmethod
     def from_text(cls, text: str) -> Subtree:

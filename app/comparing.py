@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.questions.comparisons import Compare
 from roamcheck.checker.questions.sweeps import NO_SPARK
-from roamcheck.checker.support.storage.scratch import exclusive
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.generated import write_generated
+from roamcheck.checker.support.storage.locks import exclusive
+from roamcheck.checker.support.storage.outputs import keeping_verdict
 
 from .sweep_setup import local_folder, require_extra
 
@@ -64,6 +65,8 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
         except (SparkJobError, OSError, MemoryError) as error:  # the stored rows still count
             LOG.warning("error: the comparison ended early: %s", str(error) or type(error).__name__)
         result = judge(stages, question.gate, is_interrupted)
-        write_text(out / "compare.json", masked(json.dumps(result.to_json(), indent=1)) + "\n")
-        write_files(result, out)
+        text = masked(json.dumps(result.to_json(), indent=1)) + "\n"
+        with keeping_verdict():
+            write_generated(out / "compare.json", text)
+            write_files(result, out)
     return result

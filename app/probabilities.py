@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from roamcheck.checker.probability.result import ProbabilityResult, ProbabilityTable
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.outputs import PLOT, write_output
 
 from .pages.probability_plot import draw_plot, require_plottable, varying_key
 
@@ -17,7 +17,7 @@ class Probabilities(tuple[ProbabilityResult, ...]):
     def plot(self, path: str | os.PathLike[str]) -> None:
         """Write a log-log plot to an SVG file. Raises UsageError."""
         require_plottable(Path(path), [result.loss for result in self])
-        write_text(Path(path), draw_plot(self))
+        write_output(Path(path), PLOT, draw_plot(self))
 
     def __repr__(self) -> str:
         return ProbabilityTable(self).text()

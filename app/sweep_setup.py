@@ -5,7 +5,7 @@ from pathlib import Path
 
 from roamcheck.checker.questions.sweeps import NO_SPARK
 from roamcheck.checker.support.extras import install_hint
-from roamcheck.checker.support.storage.writing import require_writable_folder
+from roamcheck.checker.support.storage.outputs import claim_folder
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.checker.sweeps.stores.locations import parse_location
 from roamcheck.nodes.errors import EngineSetupError, UsageError
@@ -38,5 +38,5 @@ def local_folder(option: str, value: str | None) -> Path | None:
         raise UsageError(f"{option} must be a folder on this machine, got {value}")
     # Keep a plain path as the user spelled it, since it is printed.
     path = Path(value) if Path(value).absolute() == location else location
-    require_writable_folder(path)
+    claim_folder(path)
     return path

@@ -12,7 +12,7 @@ import re
 import unicodedata
 import warnings
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from io import BytesIO, StringIO
 from pathlib import Path
@@ -20,7 +20,7 @@ from string import ascii_letters
 from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.support.extras import install_hint
-from roamcheck.checker.support.storage.writing import write_bytes, write_text
+from roamcheck.checker.support.storage.generated import remove_generated, write_generated
 from roamcheck.checker.support.text import escape_controls
 from roamcheck.nodes.errors import EngineSetupError
 
@@ -82,8 +82,7 @@ def write_exhibits(
         paths = []
         LOG.warning("note: no %s was written, since %s", "/".join(formats).upper(), error)
         for stale in (folder / f"{name}.{kind}" for name in exhibits for kind in formats):
-            with suppress(OSError):  # an earlier run's figure would contradict the new table
-                stale.unlink()
+            remove_generated(stale)  # an earlier run's figure would contradict the new table
     for name, exhibit in exhibits.items():
         texts = {
             "csv": csv_table(exhibit.table),
@@ -92,7 +91,7 @@ def write_exhibits(
         }
         for extension, text in texts.items():
             paths.append(folder / f"{name}.{extension}")
-            write_text(paths[-1], text)
+            write_generated(paths[-1], text)
     return paths
 
 
@@ -215,7 +214,7 @@ def write_figures(
             for extension in formats:
                 contents[folder / f"{name}.{extension}"] = saved(figure, extension)
     for path, content in contents.items():
-        write_bytes(path, content)
+        write_generated(path, content)
     return [*contents]
 
 

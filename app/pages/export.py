@@ -9,7 +9,8 @@ from pathlib import Path
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.papers.presenter.trace import PubSubPresenter
 from roamcheck.checker.support.storage.files import read_text
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.generated import numbered, write_generated
+from roamcheck.checker.support.storage.outputs import PAGE, may_replace
 from roamcheck.pubsub.wording import StoryPresenter
 
 from . import page, shiviz
@@ -47,8 +48,10 @@ def render(trace: Trace, form: str, path: Path) -> str:
 
 def write_page(trace: Trace, path: Path) -> Path:
     """Write the page beside the trace file, and return its path. Raises FileError."""
-    page_path = path.with_suffix(".html")
-    write_text(page_path, render(trace, "html", path))
+    page_path = next(
+        each for each in numbered(path.with_suffix(".html")) if may_replace(each, PAGE)
+    )
+    write_generated(page_path, render(trace, "html", path))
     return page_path
 
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.probability.rates import Loss, rates_by_label
 from roamcheck.checker.probability.result import ProbabilityResult, ProbabilityTable
-from roamcheck.checker.support.storage.writing import require_writable_file
+from roamcheck.checker.support.storage.outputs import PLOT, claim_file
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
 
@@ -90,7 +90,7 @@ def require_plottable(path: Path, losses: Sequence[Loss]) -> None:
     """Raise UsageError unless a plot over `losses` can be written to `path`."""
     if path.suffix.lower() != ".svg":
         raise UsageError(f"{printable(str(path))}: a plot is SVG; name a file that ends in .svg")
-    require_writable_file(path)
+    claim_file(path, PLOT)
     if varying_key(losses) is None:
         raise UsageError("a plot needs two or more loss rates, of one key: --loss 0.1,0.01,0.001")
 

@@ -21,3 +21,4 @@ class RunningTest(NamedTuple):
 
 
 RUNNING = pytest.StashKey[RunningTest | None]()
+STARTED = pytest.StashKey[int]()  # the `time_ns` at which this run of pytest began

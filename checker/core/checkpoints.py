@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.checker.support.storage.scratch import exclusive
+from roamcheck.checker.support.storage.locks import exclusive
 from roamcheck.checker.support.storage.sources import version
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, UsageError
@@ -85,12 +85,26 @@ def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: 
         LOG.warning("note: %s holds no checkpoint yet; starting a new search", options.checkpoint)
 
 
-def lock_checkpoint(options: EngineOptions) -> AbstractContextManager[None]:
-    """Keep other searches out of the checkpoint folder. Raises FileError if it is in use."""
+@contextmanager
+def claimed_checkpoint(options: EngineOptions) -> Iterator[None]:
+    """Keep other searches out of the checkpoint folder. Raises FileError if it is in use.
+
+    A new search empties its logs, so files that have their names are first moved to a subfolder.
+    """
+    from roamcheck.checker.engines.compiled.storage.manifest import LOGS
+    from roamcheck.checker.support.storage.generated import move_aside
+
     assert options.checkpoint is not None
     if "://" in str(options.checkpoint):  # a URI is no folder
-        return nullcontext()
-    return exclusive(Path(options.checkpoint))
+        yield
+        return
+    folder = Path(options.checkpoint)
+    with exclusive(folder):
+        names = [path.name for path in folder.glob("*.bin") if path.stem in LOGS]
+        if names and checkpoint_file(options) is None:
+            kept = move_aside(folder, names)
+            LOG.warning("note: moved %s, which no checkpoint lists, to %s", ", ".join(names), kept)
+        yield
 
 
 @contextmanager

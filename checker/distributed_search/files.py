@@ -14,7 +14,6 @@ search.
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -27,6 +26,7 @@ import pyarrow.parquet as pq
 from roamcheck.checker.engines.compiled.storage.arrays import U64
 from roamcheck.checker.engines.compiled.storage.manifest import FOLDERS, MANIFEST, Manifest
 from roamcheck.checker.engines.compiled.storage.store import as_store_error
+from roamcheck.checker.support.storage.writing import atomic_file
 from roamcheck.model.support import formats
 
 from .blocks import BLOCK_COLUMNS, Block, block_from_columns
@@ -44,8 +44,8 @@ CHANGE_SCHEMA = pa.schema(
     [("change", pa.uint64()), ("slot", pa.int32()), ("before", pa.uint64()), ("after", pa.uint64())]
 )
 
-# Matches the file names that `write_table` produces. Cleanup deletes no other file.
-OWN_FILE = re.compile(r"\d{5,}-(\d{3,}(-edges)?|values|changes)-[0-9a-f]{12}\.parquet")
+# Matches the file names that `write_table` produces, also temporary ones. Cleanup deletes no other.
+OWN_FILE = re.compile(r"\.?\d{5,}-(\d{3,}(-edges)?|values|changes)-[0-9a-f]{12}\.parquet(\.\d+)?")
 
 FileRef = tuple[str, int]  # path relative to the folder, size in bytes
 # The effect of a step: (slot, key of the old value, key of the new value) per changed slot.
@@ -59,25 +59,16 @@ def write_table(
     name = f"{stem}-{uuid4().hex[:12]}.parquet"
     with as_store_error(str(folder)):
         path = folder / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        try:
-            with path.open("wb") as file:
-                pq.write_table(
-                    table,
-                    file,
-                    row_group_size=row_group,
-                    compression="none",
-                    use_dictionary=False,
-                    write_statistics=False,
-                    write_page_checksum=True,
-                )
-                file.flush()
-                if durable:
-                    os.fsync(file.fileno())
-        except OSError:
-            # Leave no partial file, for example on a full disk.
-            path.unlink(missing_ok=True)
-            raise
+        with atomic_file(path, durable) as file:
+            pq.write_table(
+                table,
+                file,
+                row_group_size=row_group,
+                compression="none",
+                use_dictionary=False,
+                write_statistics=False,
+                write_page_checksum=True,
+            )
         return name, path.stat().st_size
 
 
@@ -236,6 +227,6 @@ class DistributedManifest(Manifest):
     def remove_unlisted(self, listed: set[str]) -> None:
         """Delete superseded files and those of abandoned task attempts."""
         for name in FOLDERS:
-            for path in (self.folder / name).glob("*.parquet"):
+            for path in (self.folder / name).glob("*.parquet*"):
                 if OWN_FILE.fullmatch(path.name) and f"{name}/{path.name}" not in listed:
                     path.unlink(missing_ok=True)

@@ -12,7 +12,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Generic
 
-from roamcheck.app.cli.options.common import refuse
 from roamcheck.app.cli.reporter import Reporter, SavedTrace, save_traces
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import replay_command
@@ -20,7 +19,6 @@ from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.hunts.interface import F, FindingFiles
 from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.support.facts import Fact
-from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.verdicts.ending import Command, Ending
 
 
@@ -59,13 +57,7 @@ class FindingOutput(ABC, Generic[F]):
         """Return the finding's files, and write them if this is the first request."""
         if finding not in self.files:
             folder = self.reporter.folder
-            try:
-                self.files[finding] = (
-                    FindingFiles() if folder is None else self.save(finding, folder)
-                )
-            except FileError as error:
-                self.files[finding] = FindingFiles()
-                self.reporter.codes.append(refuse(error))
+            self.files[finding] = FindingFiles() if folder is None else self.save(finding, folder)
         return self.files[finding]
 
     def trace_file(self, result: SeedResult[F], name: str) -> Path | None:
@@ -84,21 +76,15 @@ class FindingOutput(ABC, Generic[F]):
         folder = self.reporter.folder
         if trace is None or folder is None:
             return None
-        try:
-            return folder.save(trace, f"{path.stem}.{name}")
-        except FileError as error:
-            self.reporter.codes.append(refuse(error))
-            return None
+        return folder.save(trace, f"{path.stem}.{name}")
 
     def finish(self, result: SeedResult[F], commands: Sequence[Command] = ()) -> Ending | None:
         """Save and print the result. Return its ending, or None if the output is JSON only."""
         reporter = self.reporter
         paths = {name: path for name in result if (path := self.trace_file(result, name))}
         goals = {name: result[name] for name in result.traces if result[name].ok}
-        try:  # traces of reached goals and of warnings have no finding, so save them here
-            paths |= save_traces(replace(result, properties=goals), reporter.folder)
-        except FileError as error:
-            reporter.codes.append(refuse(error))
+        # Traces of reached goals and of warnings have no finding, so save them here.
+        paths |= save_traces(replace(result, properties=goals), reporter.folder)
         findings = [finding.to_json(self.saved(finding)) for finding in result.findings]
         reporter.emit(result, paths, {"findings": findings})
         for finding in result.findings:  # for `--pages` and `--open`
@@ -143,7 +129,7 @@ class FindingOutput(ABC, Generic[F]):
 
     @abstractmethod
     def save(self, finding: F, folder: TraceFolder) -> FindingFiles:
-        """Write the finding's files. Raises FileError."""
+        """Write the finding's files, and warn of any that cannot be written."""
 
     @abstractmethod
     def print_causes(self, findings: Sequence[F]) -> None: ...

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from roamcheck.app.cli.options.common import parse_assignments, refuse
+from roamcheck.app.cli.options.common import parse_assignments
 from roamcheck.app.cli.reporter import Reporter, trace_stem
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import given_words, replay_command
@@ -18,7 +18,6 @@ from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.support.output import HandlerOutput
-from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.targets import takes_params
 from roamcheck.checker.verdicts.ending import Command
@@ -73,11 +72,7 @@ def prove_models(
 
 def save(reporter: Reporter, name: str, trace: Trace) -> Path | None:
     stem = trace_stem(trace, name, name_world=False)
-    try:
-        return reporter.folder.save(trace, stem) if reporter.folder is not None and stem else None
-    except FileError as error:
-        reporter.codes.append(refuse(error))
-        return None
+    return reporter.folder.save(trace, stem) if reporter.folder is not None and stem else None
 
 
 def print_evidence(reporter: Reporter, result: ProofResult) -> None:

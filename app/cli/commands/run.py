@@ -32,7 +32,9 @@ from roamcheck.checker.core.system import System
 from roamcheck.checker.logs.marker import add_marker, reject_newer_log
 from roamcheck.checker.logs.validation import Conformance, ValidationResult, validate_logs
 from roamcheck.checker.support.storage.filenames import log_file_name
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.generated import move_aside, write_generated
+from roamcheck.checker.support.storage.locks import exclusive
+from roamcheck.checker.support.storage.outputs import claim_folder
 from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.checker.verdicts.exit_code import worst
@@ -117,6 +119,8 @@ def run(
     """
     refuse_on_windows("`run`")
     lines = report.JsonLines(json_to)
+    if logs is not None:
+        claim_folder(Path(logs))
     runs = Runs()
     try:
         options = {"protocol": protocol, "readings": readings, "reading": reading}
@@ -156,8 +160,7 @@ def run(
             # `start` spawns a process per node. With --tasks, `execute_runs` starts the nodes.
             with uncontained():
                 addresses = {} if tasks else start(configs, secret)
-        with TemporaryDirectory() as scratch:
-            folder = Path(logs or scratch)
+        with TemporaryDirectory() as scratch, exclusive(folder := Path(logs or scratch)):
             try:
                 for done in execute_runs(
                     system,
@@ -284,6 +287,7 @@ def execute_runs(
         # The driver plays the model's moves and faults on the nodes, and collects their logs.
         driver = Driver(next(iter(configs.values())), addresses, timing)
         runner.run(driver.cluster.connect(secret))
+        keep_earlier_runs(root, times)
         for number in range(times):
             with uncontained():
                 record = runner.run(driver.run(f"{seed} {number}"))  # the argument is its seed
@@ -295,21 +299,28 @@ def execute_runs(
             count(number + 1)
 
 
-def write_logs(folder: Path, system: System, record: RunRecord) -> None:
-    """Replace the logs and the manifest in `folder`, unless a newer release wrote them.
+def keep_earlier_runs(root: Path, times: int) -> None:
+    """Move the folders of earlier runs aside, since a real run cannot be made again.
 
-    `record` has the log of each node in one run of `system`. The manifest is the file that tells
-    `validate` which model the logs belong to.
+    So is any other entry that has the name of one of the `times` new runs. Raises FileError.
     """
-    old_logs = [*folder.glob("*.ndjson")]
-    for old in old_logs:
-        reject_newer_log(old)  # raises before anything is deleted
-    for old in (*old_logs, *(folder / name for name in recordings.LOG_MANIFESTS)):
-        old.unlink(missing_ok=True)
+    earlier = []
+    for folder in sorted(root.glob("[0-9][0-9][0-9][0-9]*")):
+        is_run = any((folder / name).exists() for name in recordings.LOG_MANIFESTS)
+        if folder.name.isdecimal() and (is_run or int(folder.name) < times):
+            for log in folder.glob("*.ndjson"):
+                reject_newer_log(log)
+            earlier.append(folder.name)
+    if earlier:
+        report.warn(f"note: the earlier logs are now in {move_aside(root, earlier)}")
+
+
+def write_logs(folder: Path, system: System, record: RunRecord) -> None:
+    """Write the log of each node in one run of `system`, and the manifest that names the model."""
     manifest_name, manifest = system.deployment.log_manifest()
-    write_text(folder / manifest_name, manifest)
+    write_generated(folder / manifest_name, manifest)
     for node, log in record.logs.items():
-        write_text(folder / log_file_name(node), add_marker(log))
+        write_generated(folder / log_file_name(node), add_marker(log))
 
 
 # ---- Output --------------------------------------------------------------------------------------

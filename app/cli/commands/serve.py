@@ -27,7 +27,7 @@ from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.checker.support.storage.filenames import log_file_name
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.checker.support.storage.writing import require_writable_folder
+from roamcheck.checker.support.storage.outputs import NODE_LOG, claim_file
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.runtime.live import stub_names
@@ -121,7 +121,7 @@ def serve(
         path = None if log is None else Path(log) / log_file_name(node)
         if path is not None:
             reject_newer_log(path)
-            require_writable_folder(path.parent)
+            claim_file(path, NODE_LOG)
             path.parent.mkdir(parents=True, exist_ok=True)
         listener = open_listener(addresses[node], server.secret)
         # Open the log only after the port: a second process for this node fails before it can write

@@ -19,7 +19,7 @@ from roamcheck.app.cli.options.common import (
 )
 from roamcheck.app.cli.options.flags import Renamed, flags_of, verbose_option
 from roamcheck.app.cli.options.sampling import SEED, Seconds, format_span
-from roamcheck.app.cli.reporter import DEFAULT_FOLDER
+from roamcheck.app.cli.reporter import DEFAULT_FOLDER, claim_traces
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import again, given_words, replay_command
 from roamcheck.app.simulation import (
@@ -29,7 +29,6 @@ from roamcheck.app.simulation import (
 )
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.questions.question import OfModel
-from roamcheck.checker.support.storage.writing import require_writable_folder
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.support.percentages import parse_rate
@@ -205,7 +204,7 @@ def simulate(
                     seed=seed,
                     lines=lines,
                     speed=speed_text,
-                    log=log,
+                    log=claim_traces(log),
                 )
             )
         reject_options(["speed"], "is for C2 to C32, the papers' evaluation")
@@ -214,8 +213,7 @@ def simulate(
         # With `--mutant` (an injected bug), traces cannot be saved, so `stem` is None.
         if system.trace_files.stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
-        for folder in filter(None, (traces, log)):
-            require_writable_folder(Path(folder))
+        trace_folder, log_folder = claim_traces(traces), claim_traces(log)
         timing = Timing(latency=latency, notice=finds_out, moves=moves, loss=loss, most=seconds)
         with report.redirect_model_output(), report.counting("runs", runs) as progress:
             result = simulate_system(
@@ -228,7 +226,7 @@ def simulate(
             )
             if result.unused_option is not None:
                 raise UsageError(result.unused_option + advice_on_losses(options))
-            paths = save_runs(result, traces, log)
+            paths = save_runs(result, trace_folder, log_folder)
             failure = result.traces[NO_EXCEPTION] if result[NO_EXCEPTION].runs else None
             ending = None if lines.quiet else result.ending(is_command=True)
     except RoamcheckError as error:
@@ -283,16 +281,18 @@ def next_command(target: str, result: SimulationResult, paths: dict[str, Path]) 
     return Command.of("check", target, *flags, purpose="to try every order of steps")
 
 
-def save_runs(result: SimulationResult, traces: str | None, log: str | None) -> dict[str, Path]:
+def save_runs(
+    result: SimulationResult, traces: TraceFolder | None, log: TraceFolder | None
+) -> dict[str, Path]:
     """Save every run in the folder `log`, and the counterexamples in the folder `traces`.
 
     Return the counterexamples' paths by property.
     """
     stem = result.model.name
-    # The result keeps its runs only with `--log`, so this loop is empty if `log` is None.
-    for number, trace in enumerate(result.all_traces(), 1):
-        TraceFolder(Path(str(log))).save(trace, f"{stem}.{number:04}")
+    if log is not None:
+        for number, trace in enumerate(result.all_traces(), 1):
+            log.save(trace, f"{stem}.{number:04}")
     if traces is None:
         return {}
-    folder = TraceFolder(Path(traces))
-    return {name: folder.save(t, f"{stem}.{name}.simulated") for name, t in result.traces.items()}
+    paths = {name: traces.save(t, f"{stem}.{name}.simulated") for name, t in result.traces.items()}
+    return {name: path for name, path in paths.items() if path is not None}

@@ -17,6 +17,7 @@ from roamcheck.app.cli.options.common import (
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker import recordings
 from roamcheck.checker.logs.validation import validate_logs
+from roamcheck.checker.support.storage.outputs import keeping_verdict
 from roamcheck.nodes.errors import RoamcheckError
 
 
@@ -68,7 +69,8 @@ def validate(
             )
             text = str(result.trace) if tell else ""
             if trace is not None:
-                result.trace.save(trace)
+                with keeping_verdict():
+                    result.trace.save(trace)
         lines.add({"logs": logs, **result.to_json()})
         lines.close()
     except RoamcheckError as error:

@@ -15,8 +15,9 @@ from pathlib import Path
 
 from roamcheck.checker.support.interrupts import defer_interrupts
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.checker.support.storage.jsonlines import encode_line, is_comment, parse_object
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
+from roamcheck.checker.support.storage.outputs import RESULTS, may_replace
+from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
 VERDICTS = (ExitCode.HOLDS, ExitCode.VIOLATED, ExitCode.UNDECIDED)
@@ -29,7 +30,7 @@ def agreeing_json(arguments: Sequence[str]) -> Iterator[None]:
     path = json_path(arguments)
     if path and holds_only_results(path) and path.exists():
         with suppress(FileError):  # the command refuses a file that it cannot write
-            write_text(path, "")
+            write_file(path, "")
     try:
         yield
     except SystemExit as ending:
@@ -45,7 +46,7 @@ def json_path(arguments: Sequence[str]) -> Path | None:
     options = [*takewhile(lambda each: each != "--", arguments)]
     words = [word for each in options for word in each.split("=", each.startswith("--json="))]
     names = [name for flag, name in pairwise(words) if flag == "--json"]
-    if not names or names[-1] in ("", "-"):
+    if not names or names[-1] in ("", "-") or names[-1].startswith("--"):
         return None
     path = os.path.realpath(names[-1])  # a model may change the working directory
     others = (word for flag, word in pairwise(words) if flag != "--json")
@@ -54,19 +55,8 @@ def json_path(arguments: Sequence[str]) -> Path | None:
 
 
 def holds_only_results(path: Path) -> bool:
-    """Return whether the file is missing, is empty, or begins with a record of `--json`.
-
-    Any other file may be an input, as in `replay --json TRACE`. A pipe cannot be rewritten.
-    """
-    if not os.path.isfile(path):
-        return not os.path.exists(path)
-    with suppress(OSError), path.open(encoding="utf-8-sig", errors="replace") as file:
-        line = file.readline()
-        if record := parse_object(line):
-            is_log = "do" in record or is_comment(line)
-            return not is_log and "trace/" not in str(record.get("format"))
-        return not line
-    return False
+    """Return whether the file may be rewritten with results. A pipe or device cannot be."""
+    return (os.path.isfile(path) or not os.path.exists(path)) and may_replace(path, RESULTS)
 
 
 def record_exit_code(path: Path, code: int) -> None:
@@ -84,4 +74,4 @@ def record_exit_code(path: Path, code: int) -> None:
         return
     last = parse_object(lines.pop()) if lines else None
     lines.append(encode_line((last or {"error": NO_RESULT}) | {"exit_code": code}))
-    write_text(path, "".join(line + "\n" for line in lines))
+    write_file(path, "".join(line + "\n" for line in lines))

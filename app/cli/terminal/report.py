@@ -16,8 +16,9 @@ from time import monotonic
 import click
 
 from roamcheck.checker.counterexamples.wording.closing import closing_lines
-from roamcheck.checker.support.storage.jsonlines import encode_line, parse_object
-from roamcheck.checker.support.storage.writing import require_writable_file, write_text
+from roamcheck.checker.support.storage.jsonlines import encode_line
+from roamcheck.checker.support.storage.outputs import RESULTS, claim_file
+from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.support.system_memory import resident
 from roamcheck.checker.support.text import escape_controls, text_width, wrap_lines
 from roamcheck.checker.verdicts.ending import Ending
@@ -109,13 +110,12 @@ class JsonLines:
     """
 
     def __init__(self, target: str | None) -> None:
-        """Raise RoamcheckError now, before any work is done, if the target cannot be used."""
+        """Prepare for `target`, which `arguments.py` has claimed. Raises UsageError."""
         self.target = target  # a file, "-" for standard output, or None without `--json`
         self.lines: list[str] = []  # encoded records that are not yet in the file
         if self.quiet and is_verbose():
             reject_unused_flag("--verbose", "with --json -")
         if target not in (None, "-"):
-            require_writable_file(Path(str(target)))
             # The results go to the file, so a closed standard output must not end the command.
             if isinstance(sys.stdout, CheckedStream):
                 sys.stdout.is_optional = True
@@ -140,13 +140,12 @@ class JsonLines:
         """Write the buffered lines to the file. Raises FileError."""
         if not self.lines:
             return
-        from .json_file import holds_only_results  # only now, to keep start-up fast
-
         path = Path(str(self.target))
-        # The file may be the very input that was refused, which mere errors must not replace.
-        has_result = any(not (parse_object(line) or {}).get("error") for line in self.lines)
-        if has_result or holds_only_results(path) or not path.is_file():
-            write_text(path, "".join(line + "\n" for line in self.lines))
+        # A trace or a sweep's file may have been saved there meanwhile. But /dev/stdout may lead to
+        # a file that has got this command's own text.
+        if not path.is_relative_to("/dev"):
+            claim_file(path, RESULTS)
+        write_file(path, "".join(line + "\n" for line in self.lines))
         self.lines = []
 
 

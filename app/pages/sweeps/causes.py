@@ -26,7 +26,7 @@ from roamcheck.checker.papers.coverage.line_tags import (
     parse_citations,
 )
 from roamcheck.checker.support.html import escape
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.support.text import format_ranges, plural
 from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.report.wording import overview
@@ -164,7 +164,7 @@ def replayed(cause: Row, text: str, model: str | None, obstacles: list[str]) -> 
         return "These are the recorded steps. To draw them, pass --model FILE.py to the report."
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:
         path = Path(folder, "trace.jsonl")
-        write_text(path, text)
+        write_file(path, text)
         try:
             target = model if "network" in cause else None
             system, recording = recordings.load_recording(

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from roamcheck.app.pages.exhibits import Exhibit, Table, inline_svg, plot_text, write_exhibits
 from roamcheck.checker.papers.hunts.cost_wording import with_margin
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.generated import write_generated
 from roamcheck.checker.sweeps.comparison.result import Comparison
 from roamcheck.nodes.errors import EngineSetupError
 
@@ -43,7 +43,7 @@ def write_files(result: Comparison, folder: Path) -> list[Path]:
     svg = ""
     with suppress(EngineSetupError):  # `write_exhibits` has said why there is no figure
         svg = inline_svg(plot) if result.measures else ""
-    write_text(folder / "compare.html", render_comparison(result, table, svg))
+    write_generated(folder / "compare.html", render_comparison(result, table, svg))
     return [folder / "compare.html", *paths]
 
 

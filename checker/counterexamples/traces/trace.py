@@ -25,7 +25,7 @@ from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.counterexamples.wording.published import message_data, message_kind
 from roamcheck.checker.support.breakpoints import SkippedBreakpoints
 from roamcheck.checker.support.storage.filenames import TraceFiles
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.outputs import TRACE, write_output
 from roamcheck.checker.support.text import ITEM, wrap_lines
 from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.checker.verdicts.failures import INDENT, Cause, summarize
@@ -581,8 +581,11 @@ class Trace:
         return self.system.trace_files.encode(self)
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Write the trace file, which `replay` reads."""
-        write_text(Path(path), self.dumps())
+        """Write the trace file, which `replay` reads. Raises UsageError.
+
+        An existing file is replaced only if it is a trace too, or is empty.
+        """
+        write_output(Path(path), TRACE, self.dumps())
 
     @masking
     def __repr__(self) -> str:

@@ -30,6 +30,7 @@ from .estimate import estimate_total_states
 from .graphs import scc
 from .graphs.quiescence import QuiescenceChecker
 from .storage.arrays import U64, Integers, Mask
+from .storage.manifest import LOGS
 from .storage.store import Chunk, SpillableLog, SpilledChunk
 from .storage.visited import VisitedSet
 from .tables.model_tables import Tables, tables_for
@@ -90,13 +91,8 @@ class StateGraph:
         self.edges = SpillableLog(np.uint32, folder, EDGE_BLOCK_SIZE)
         self.full = SpillableLog(np.uint8, folder)
         # The logs that a checkpoint saves, by file name.
-        self.logs = {
-            "parents": self.parent,
-            "steps": self.arrival,
-            "degrees": self.degree,
-            "edges": self.edges,
-            "full": self.full,
-        }
+        logs = self.parent, self.arrival, self.degree, self.edges, self.full
+        self.logs = dict(zip(LOGS, logs, strict=True))
         # Per edge: the id of its step's memoized effect (*patch*), or UNKNOWN_PATCH. These
         # ids are unavailable after resuming, because a checkpoint does not save the memo tables.
         self.edge_patches = SpillableLog(np.uint16, folder, EDGE_BLOCK_SIZE)

@@ -13,7 +13,7 @@ from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.nodes.support.quoting import printable, show
 
 from .files import MAX_MANIFEST_BYTES, FileError, exists, read_text
-from .writing import write_text
+from .writing import write_file
 
 
 class NewerVersionError(FileError):
@@ -51,4 +51,4 @@ def read_manifest(path: Path, marker: str, *, unmarked_ok: bool = False) -> dict
 
 def write_manifest(path: Path, manifest: Mapping[str, object]) -> None:
     """Write `manifest` atomically. Raises FileError."""
-    write_text(path, json.dumps(manifest, indent=1, ensure_ascii=False) + "\n")
+    write_file(path, json.dumps(manifest, indent=1, ensure_ascii=False) + "\n")

@@ -10,13 +10,12 @@ import json
 import logging
 import re
 from collections.abc import Mapping, Sequence
-from itertools import count
 from pathlib import Path
 
 from .files import FileError
+from .generated import move_aside
 
 LOG = logging.getLogger("roamcheck")
-ARCHIVE_PREFIX = "previous-"
 MAX_VALUE_WIDTH = 80
 SOURCES = "source SHA-256"  # the key of the hashes of a model's modules
 # The key of the hash of a variant, such as "mft-pubsub+mine". That hash covers bytecode, so it
@@ -51,7 +50,7 @@ def reuse_or_archive(
             "note: %s was written by another release of roamcheck; its results are not reused"
             " and have been moved to %s",
             folder,
-            _archive(folder, files),
+            move_aside(folder, files),
         )
         return False
     require_resumable(folder, stored, current, kind=kind, resume=resume)
@@ -84,30 +83,6 @@ def require_resumable(
             f"{folder}: holds this {kind} already; pass --resume to continue it, or name another"
             " folder"
         )
-
-
-def _archive(folder: Path, files: Sequence[str]) -> Path:
-    """Move `files` to a numbered subfolder, without overwriting any, and return that subfolder.
-
-    The manifest moves last, so the next attempt completes an interrupted move.
-    """
-    try:
-        names = [name for name in files if (folder / name).exists()]
-        candidates = (folder / f"{ARCHIVE_PREFIX}{number}" for number in count(1))
-        target = next(
-            path
-            for path in candidates
-            if not path.is_file() and not any((path / name).exists() for name in names)
-        )
-        target.mkdir(exist_ok=True)
-        for name in names:
-            (folder / name).rename(target / name)
-    except OSError as error:
-        raise FileError(
-            f"{folder}: cannot move the files of another release to a subfolder:"
-            f" {error.strerror}; name another folder"
-        ) from None
-    return target
 
 
 def _describe_edits(stored: Mapping[str, object], current: Mapping[str, object]) -> str:

@@ -20,7 +20,8 @@ from roamcheck.checker.hunts.totals import HuntTotals
 from roamcheck.checker.papers.hunts.costs import estimate
 from roamcheck.checker.papers.variants.variant import is_variant_file
 from roamcheck.checker.support.storage.filenames import file_key, safe_stem
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.generated import write_generated
+from roamcheck.checker.support.storage.outputs import keeping_verdict
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.jobs import signature
 from roamcheck.checker.sweeps.plans.hunts.results import tally
@@ -128,7 +129,8 @@ def saved(stages: Stages, checked: Checked, kind: str, shown: Sequence[Violation
     has_namesake = sum(file_key(key_of(each)[1]) == file_key(name) for each in stages.listed) > 1
     stem = f"{name}-{signature(origin)[:6]}" if has_namesake else name
     path = stages.out / kind / f"{safe_stem(stem)}.jsonl"
-    write_text(path, trace)
+    with keeping_verdict():
+        write_generated(path, trace)
     replay = ["replay", as_argument(path)]
     protocol = stages.given[BASE if kind == "fixed" else VARIANT]
     if isinstance(protocol, str | os.PathLike) and is_variant_file(os.fspath(protocol)):
@@ -150,7 +152,8 @@ def save_found(stages: Stages, scenarios: Sequence[Checked]) -> None:
     """Write each scenario that a random run has proposed, so that users can check it again."""
     for each in scenarios:
         if each.source.origin == FOUND and each.source.scenario is not None:
-            write_text(Path(target_of(stages, each)), to_toml(each.source.scenario))
+            with keeping_verdict():
+                write_generated(Path(target_of(stages, each)), to_toml(each.source.scenario))
 
 
 def target_of(stages: Stages, checked: Checked) -> str:

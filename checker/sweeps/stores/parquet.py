@@ -9,13 +9,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.nodes.support.parsing import LimitError
 
@@ -46,25 +47,6 @@ def escape_surrogates(value: Any) -> Any:
     return value.encode(errors="backslashreplace").decode() if isinstance(value, str) else value
 
 
-@contextmanager
-def atomic_file(path: Path) -> Iterator[BinaryIO]:
-    """Yield a binary file that replaces `path` if the block succeeds. Raises FileError."""
-    temporary = path.with_name(f".{path.name}.{os.getpid()}")  # Parquet readers skip dot files
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        try:
-            with temporary.open("wb") as file:
-                yield file
-                # Without this, a crash of the host could leave an empty file under the final name.
-                file.flush()
-                os.fsync(file.fileno())
-            temporary.replace(path)
-        finally:
-            temporary.unlink(missing_ok=True)
-    except OSError as error:
-        raise FileError(f"{path}: cannot be written: {error.strerror or error}") from None
-
-
 def encode_table(table: pa.Table) -> bytes:
     """Return the contents of a Parquet file."""
     content = pa.BufferOutputStream()
@@ -74,9 +56,7 @@ def encode_table(table: pa.Table) -> bytes:
 
 def write_table(path: Path, table: pa.Table) -> None:
     """Write a file atomically. Raises FileError."""
-    content = encode_table(table)
-    with atomic_file(path) as file:
-        file.write(content)
+    write_file(path, encode_table(table), durable=True)
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from roamcheck import check, load, replay
 from roamcheck.app.pages import export, page
 from roamcheck.app.pages.server import serve
 from roamcheck.app.pages.sweeps import page as sweep_page
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.writing import write_file
 from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
 from support.outside import find_program
@@ -56,7 +56,7 @@ def trace_url(tmp_path_factory: pytest.TempPathFactory) -> str:
     trace = tmp_path_factory.mktemp("page") / "trace.jsonl"
     result.traces["delivered"].save(trace)
     written = trace.with_suffix(".html")
-    write_text(written, export.render(replay(trace), "html", trace))
+    write_file(written, export.render(replay(trace), "html", trace))
     return written.as_uri()
 
 
@@ -76,7 +76,7 @@ def test_arrow_keys_step_through_a_counterexample(tab: Any, trace_url: str) -> N
 @pytest.mark.parametrize(("width", "height"), [(1280, 720), (390, 844)])
 def test_clues_leave_the_selected_step_on_the_first_screen(tab, tmp_path, width, height):
     path = Path(__file__).parents[3] / "traces" / "mft-pubsub.delivered.jsonl"
-    write_text(tmp_path / "page.html", export.render(replay(path), "html", path))
+    write_file(tmp_path / "page.html", export.render(replay(path), "html", path))
     tab.set_viewport_size({"width": width, "height": height})
     tab.goto((tmp_path / "page.html").as_uri())
     change = tab.locator("#now li").first.bounding_box()
@@ -158,7 +158,7 @@ def test_arrows_end_beside_their_steps_and_numbers_clear_the_chart(tab: Any) -> 
 
 
 def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:
-    write_text(tmp_path / "page.html", hostile_page())
+    write_file(tmp_path / "page.html", hostile_page())
     tab.goto((tmp_path / "page.html").as_uri())
     tab.locator(".heads button").first.click()
     tab.keyboard.press("ArrowLeft")
@@ -215,7 +215,7 @@ def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, serve
 def test_page_draws_partitions_connections_and_time(tab: Any, tmp_path: Path) -> None:
     trace, path = eventful_trace(), tmp_path / "trace.jsonl"
     trace.save(path)
-    write_text(tmp_path / "page.html", export.render(trace, "html", path))
+    write_file(tmp_path / "page.html", export.render(trace, "html", path))
     tab.goto(f"{(tmp_path / 'page.html').as_uri()}#5")
     assert "latency 1–5 s, tick 1 s" in tab.locator("header").inner_text()
     assert tab.locator("#where").inner_text() == "6 of 10 · t = 3 s"

@@ -179,7 +179,7 @@ def report_scenario(
     shown = f"\n\n{to_toml(scenario)}"
     if folder is not None:
         path = save_scenario(to_toml(scenario), folder.path, scenario.name)
-        if not report.is_verbose():
+        if path is not None and not report.is_verbose():
             shown = f" {path}"
     if not lines.quiet:
         report.say(f"scenario {count:,} violates {violated}:{shown}")

@@ -13,6 +13,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from roamcheck.app import api
+from roamcheck.app.cli.commands.papers.hunt import save_scenario
 from roamcheck.app.cli.reporter import DEFAULT_FOLDER
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import (
@@ -21,6 +22,7 @@ from roamcheck.app.cli.terminal.next_steps import (
     given_words,
     replay_command,
 )
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.mutants import apply
 from roamcheck.checker.papers.provenance import found_with
@@ -28,7 +30,6 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.support.storage.writing import write_text
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.failures import format_error
@@ -305,7 +306,7 @@ def simulate_radio(
     seed: int,
     lines: report.JsonLines,
     speed: str,
-    log: str | None,
+    log: TraceFolder | None,
 ) -> ExitCode:
     """Simulate a configuration `runs` times, and print the results beside the published ones.
 
@@ -323,7 +324,7 @@ def simulate_radio(
                 if log is not None:
                     stem = f"{config.configuration}.{config.protocol_name}.{k}"
                     protocol = config.variant or config.protocol
-                    diagnosis = diagnose(run, protocol, config.readings, Path(log), stem)
+                    diagnosis = diagnose(run, protocol, config.readings, log, stem)
                     records[-1]["trace"] = None if diagnosis is None else str(diagnosis.trace)
                     notes.append(Fact("events", f"seed {k}: {describe_failure(run, diagnosis)}"))
                     if diagnosis is not None:
@@ -396,7 +397,7 @@ class Diagnosis(NamedTuple):
 
 
 def diagnose(
-    run: Experiment, protocol: str | Variant, readings: Readings, folder: Path, stem: str
+    run: Experiment, protocol: str | Variant, readings: Readings, folder: TraceFolder, stem: str
 ) -> Diagnosis | None:
     """Try to reproduce a delivery failure of `run` in the model checker, and save the first
     counterexample.
@@ -405,7 +406,7 @@ def diagnose(
     publication become a small scenario, which is checked with more and more of those movements. The
     scenario and its trace are saved in `folder` under the name `stem`.
 
-    Return None if no failure can be reproduced without the radio's losses.
+    Return None if no failure can be reproduced without the radio's losses, or saved.
     """
     base = protocol.base if isinstance(protocol, Variant) else protocol
     # The simulator names its brokers with the prefix "b".
@@ -421,11 +422,12 @@ def diagnose(
             )
             result = api.check(ScenarioSystem(config), max_states=MAX_STATES, reduce=False)
             if (trace := result[prop].trace) is not None:
-                toml = folder / f"{stem}.toml"
-                path = folder / f"{stem}.jsonl"
                 scenario = replace(config.effective_scenario(), protocol=base)
-                write_text(toml, to_toml(found_with(scenario, config.variant)))
-                replace(trace, engine="simulator").save(path)
+                text = to_toml(found_with(scenario, config.variant))
+                path = folder.save(replace(trace, engine="simulator"), stem)
+                toml = path and save_scenario(text, folder.path, path.stem)
+                if path is None or toml is None:
+                    return None
                 return Diagnosis(
                     failure, trace.length, toml, path, replay_command(path, result.system)
                 )

@@ -18,7 +18,6 @@ from roamcheck.checker.questions.samples import Reach
 from roamcheck.checker.support.extras import require_z3
 from roamcheck.checker.support.facts import Fact, detail
 from roamcheck.checker.support.interrupts import defer_interrupts
-from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.gate import Gate
@@ -41,8 +40,6 @@ def reach_all(question: Reach) -> None:
         name = str(question.target)
         try:
             return reach_one(name, question, reporter)
-        except FileError as error:
-            return refuse(error)
         except KeyboardInterrupt:
             code = ExitCode.INTERRUPTED
             if not reporter.lines.quiet:

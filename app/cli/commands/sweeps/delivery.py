@@ -12,7 +12,7 @@ from roamcheck.app.pages.figures import draw_sweep_figures
 from roamcheck.checker.counterexamples.wording.closing import outcome_lines
 from roamcheck.checker.questions.sweeps import NO_VERDICT
 from roamcheck.checker.support.facts import Fact
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.outputs import PAGE, keeping_verdict, write_output
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.schema import shown_warnings
@@ -50,9 +50,11 @@ def report_delivery(
     reject_options(["strict", "accept"], NO_VERDICT)
     reject_options(["traces", "model"], "does not apply to a measurement, which has no traces")
     summary["figures"] = [*map(str, draw_sweep_figures(figures, summary))] if figures else []
-    summary["html"] = html
+    summary["html"] = None
     if html is not None:
-        write_text(Path(html), render_delivery(folder, summary))
-    files = Fact("figures", listed_files(summary.figures)), Fact("page", html or "")
+        with keeping_verdict():
+            write_output(Path(html), PAGE, render_delivery(folder, summary))
+            summary["html"] = html
+    files = Fact("figures", listed_files(summary.figures)), Fact("page", summary.html or "")
     commands = [] if html else [report_command(folder, "--html", "report.html")]
     return print_delivery(summary, lines).adding(*files, commands=commands)

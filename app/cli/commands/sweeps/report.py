@@ -21,6 +21,7 @@ from roamcheck.app.cli.options.sweeps import (
     spark_properties,
     starting_spark,
 )
+from roamcheck.app.cli.reporter import claim_traces
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.pages.exhibits import listed_files
 from roamcheck.app.pages.figures import draw_sweep_figures
@@ -28,12 +29,14 @@ from roamcheck.app.sweep_setup import local_folder, require_extra
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.cluster.submit_args import note_unused, read_submit_args
 from roamcheck.checker.core.networks.loading import split_target
+from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.counterexamples.wording.display import display_text
 from roamcheck.checker.questions.sweeps import Sweep
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.interrupts import defer_interrupts
 from roamcheck.checker.support.storage.files import exists
-from roamcheck.checker.support.storage.writing import require_writable_file, write_text
+from roamcheck.checker.support.storage.generated import write_numbered
+from roamcheck.checker.support.storage.outputs import PAGE, keeping_verdict, write_output
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.report.summaries.kinds import (
@@ -133,10 +136,8 @@ def sweep_report(
         default_traces = inspect_location(folder)
         if traces is None and not lines.quiet:
             traces = default_traces
-        trace_folder = local_folder("--traces", traces)
+        trace_folder = claim_traces(local_folder("--traces", traces))
         figure_folder = local_folder("--figures", figures)
-        if html is not None:
-            require_writable_file(Path(html))
         from .rates import print_rates  # both need pyarrow
         from .tables import print_report, print_warnings
 
@@ -164,13 +165,16 @@ def sweep_report(
             save_scenarios(summary.causes, trace_folder)
         texts = save_traces(summary.examples, trace_folder)
         shown = with_shown_names(summary, summary.asked)
-        obstacle = None
+        obstacle = saved_page = None
         if html is not None:
             page = type(summary)(shown, result=[*shown.result, *gate_sentences(verdict)])
-            obstacle = write_page(Path(html), folder, page, texts, model)
+            text, obstacle = render_page(folder, page, texts, model)
+            with keeping_verdict():
+                write_output(Path(html), PAGE, text)
+                saved_page = html
         paths = [] if figure_folder is None else draw_sweep_figures(figure_folder, shown)
         summary["figures"] = shown["figures"] = [*map(str, paths)]
-        summary["html"] = shown["html"] = html
+        summary["html"] = shown["html"] = saved_page
         lines.add(summary)
         lines.close()
     except SparkJobError as error:
@@ -375,10 +379,10 @@ def run_queries(
             return summary, verdict
 
 
-def write_page(
-    path: Path, folder: str, summary: Summary, texts: dict[str, str], models: Sequence[str]
-) -> str | None:
-    """Write the HTML report to `path`. Return the first reason why a trace did not replay, if any.
+def render_page(
+    folder: str, summary: Summary, texts: dict[str, str], models: Sequence[str]
+) -> tuple[str, str | None]:
+    """Return the HTML report, and the first reason why a trace did not replay, if any.
 
     `texts` maps the name of each trace to its text.
     """
@@ -412,14 +416,14 @@ def write_page(
         traces = Traces(texts, model, set_status, targets)
         match summary:
             case MatrixSummary():
-                write_text(path, render_matrix(folder, summary, traces))
+                text = render_matrix(folder, summary, traces)
             case HuntSummary():
-                write_text(path, render_hunt(folder, summary, traces))
+                text = render_hunt(folder, summary, traces)
             case ScopeSummary():
-                write_text(path, render_scopes(folder, summary, traces))
+                text = render_scopes(folder, summary, traces)
             case CheckSummary():
-                write_text(path, render_sweep(folder, summary, traces))
-    return next(iter(traces.obstacles), None)
+                text = render_sweep(folder, summary, traces)
+    return text, next(iter(traces.obstacles), None)
 
 
 def gate_sentences(verdict: SweepVerdict | HuntsVerdict) -> Iterator[str]:
@@ -448,33 +452,35 @@ def targets_by_place(places: Collection[str], models: Sequence[str]) -> dict[str
     return targets
 
 
-def save_scenarios(causes: list[dict[str, Any]], folder: Path | None) -> None:
+def save_scenarios(causes: list[dict[str, Any]], folder: TraceFolder | None) -> None:
     """Write each cause's scenario to `folder` as TOML, and put the path in its "scenario_file"."""
     from roamcheck.checker.sweeps.report.summary import trace_name
 
     for cause in causes:
         cause["scenario_file"] = None
         if folder is not None and cause["scenario_text"] is not None:
-            path = (folder / trace_name(cause)).with_suffix(".toml")
-            write_text(path, cause["scenario_text"])
-            cause["scenario_file"] = str(path)
+            path = (folder.path / trace_name(cause)).with_suffix(".toml")
+            with keeping_verdict():
+                cause["scenario_file"] = str(write_numbered(path, cause["scenario_text"]))
 
 
-def save_traces(rows: list[dict[str, Any]], folder: Path | None) -> dict[str, str]:
+def save_traces(rows: list[dict[str, Any]], folder: TraceFolder | None) -> dict[str, str]:
     """Write each row's trace to `folder`, and return the traces' texts by file name.
 
-    Each row's "trace" changes from the text to the file's path, or to None if `folder` is None.
+    Each row's "trace" changes from the text to the file's path, or to None if it is not saved.
     """
     from roamcheck.checker.sweeps.report.summary import trace_name
 
     texts = {}
+    paths: dict[tuple[str, str], str] = {}  # by name and text, since rows may share a trace
     for row in rows:
         if row["trace"] is None:  # none is stored for injected bugs or suspected failures
             continue
         name = trace_name(row)
         texts[name] = row["trace"]
-        row["trace"] = None
-        if folder is not None:
-            write_text(folder / name, texts[name])
-            row["trace"] = str(folder / name)
+        key = name, texts[name]
+        if folder is not None and key not in paths:
+            with keeping_verdict():
+                paths[key] = str(folder.place(texts[name], folder.path / name))
+        row["trace"] = paths.get(key)
     return texts

@@ -1,25 +1,32 @@
-"""Name trace files so that traces of different models never overwrite each other."""
+"""Name trace files so that no command overwrites a trace that another one still refers to."""
 
 from __future__ import annotations
 
-from itertools import count
+import os
+import time
+import weakref
+from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from roamcheck.checker.support.storage import generated, locks
 from roamcheck.checker.support.storage.filenames import file_key, safe_stem
 from roamcheck.checker.support.storage.files import FileError, read_text
 from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
-from roamcheck.checker.support.storage.writing import write_text
+from roamcheck.checker.support.storage.outputs import TRACE, keeping_verdict, may_replace
 
 if TYPE_CHECKING:
     from roamcheck.checker.counterexamples.traces.trace import Trace
 
 
-# The header fields, in either format, that say which model and property a trace belongs to.
+# The header fields, in either format, that say which model, settings and property a trace has.
 IDENTITY = (
     *("format", "property", "scenario", "protocol", "readings", "assumptions"),
     *("network", "origin", "set", "world", "losses", "keyed_losses"),
+    *("seed", "tried", "unbounded_moves"),
 )
+MAX_HELD = 64  # open files; macOS allows a process 256
 
 
 def read_header(text: str) -> dict[str, Any]:
@@ -28,54 +35,122 @@ def read_header(text: str) -> dict[str, Any]:
     return parse_object(line) or {}
 
 
-def variant_name(header: dict[str, Any]) -> object:
+def identity(text: str) -> list[object]:
+    """Return what two traces share if one is a later answer to the same question."""
+    header = read_header(text)
     variant = header.get("variant")
-    return variant.get("name") if isinstance(variant, dict) else variant
+    name = variant.get("name") if isinstance(variant, dict) else variant
+    return [name, "deviations" in header, *map(header.get, IDENTITY)]
 
 
 class TraceFolder:
     """Writes STEM.jsonl, or STEM.2.jsonl and so on where that name is taken.
 
-    The only file that it replaces is an earlier command's trace of the same model and property.
+    The only file that it replaces is a trace of the same `identity`, from a command that has ended
+    and that saved the trace before this one began. A header does not have every setting, so two
+    commands that overlap in time never replace each other's traces. A command shows that it is
+    still running by a shared lock on each of its latest traces.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, started: int | None = None) -> None:
+        """`started` is the `time_ns` at which the command began; by default, now."""
         self.path = path
-        self.written: dict[Path, Trace] = {}  # the traces saved so far, by file
+        self.started = started or time.time_ns()
+        self.written: dict[Path, str] = {}  # the final traces saved so far, by file
+        # The other files that this command has written: file -> unnumbered path, text.
+        self.drafts: dict[Path, tuple[Path, str]] = {}
+        self.held: dict[Path, int] = {}  # the descriptors that hold the locks
+        self.close = weakref.finalize(self, release, self.held)
 
-    def save(self, trace: Trace, stem: str, is_final: bool = True) -> Path:
-        """Write the trace and return its path. Raises FileError.
+    def save(self, trace: Trace, stem: str, is_final: bool = True) -> Path | None:
+        """Write the trace and return its path. If that fails, warn and return None.
 
         If `is_final` is false, the next trace of the same model and property replaces this file.
         """
-        path = self.write(trace.dumps(), stem)
+        return self.write(trace.dumps(), stem, is_final)
+
+    def write(self, text: str, stem: str, is_final: bool = True) -> Path | None:
+        """Do as `save`, given the text of a trace file."""
+        with keeping_verdict():
+            return self.place(text, self.path / f"{safe_stem(stem)}.jsonl", is_final)
+        return None
+
+    def place(self, text: str, first: Path, is_final: bool = True, owns_name: bool = False) -> Path:
+        """Write `text` to `first` or a numbered path, and return that path. Raises FileError.
+
+        With `owns_name`, an earlier trace is replaced whatever its `identity`.
+        """
+        taken = {file_key(str(each)) for each in self.written}
+        drafts = [path for path, (unnumbered, _) in self.drafts.items() if unnumbered == first]
+        for path in chain(drafts, generated.numbered(first)):
+            if file_key(str(path)) in taken:
+                continue
+            with generated.reservation(path) as is_reserved:
+                if not is_reserved:
+                    continue
+                if not generated.has_content(path, text):
+                    if not self.is_free(path, text, owns_name):
+                        continue
+                    generated.write_generated(path, text, self.is_own_draft(path))
+                    self.drafts[path] = first, text
+                self.hold(path)
+                break
         if is_final:
-            self.written[path] = trace
+            self.written[path] = text
+            self.drafts.pop(path, None)
         return path
 
-    def write(self, text: str, stem: str) -> Path:
-        """Write the text of a trace file, and return its path. Raises FileError."""
-        stem = safe_stem(stem)
-        names = (f"{stem}.jsonl" if n == 1 else f"{stem}.{n}.jsonl" for n in count(1))
-        path = next(self.path / name for name in names if self.is_free(self.path / name, text))
-        write_text(path, text)
-        return path
-
-    def is_free(self, path: Path, text: str) -> bool:
-        """Return whether `path` is unused, or has an old trace of `text`'s model and property."""
-        if file_key(path.name) in (file_key(each.name) for each in self.written):
-            return False
-        if not path.is_file():
+    def is_free(self, path: Path, text: str, owns_name: bool) -> bool:
+        """Return whether `path` is unused, or has a trace that `text` supersedes."""
+        if not os.path.lexists(path):
             return True
-        from roamcheck.model.support.format_versions import newer_version_problem
+        if not path.is_file() or not may_replace(path, TRACE):
+            return False
+        if path not in self.drafts and path.stat().st_ctime_ns >= self.started:
+            return False
+        with suppress(FileError):
+            if owns_name or identity(read_text(str(path))) == identity(text):
+                return not self.is_held_by_others(path)
+        return False
 
+    def is_own_draft(self, path: Path) -> bool:
+        """Return whether `path` still has the trace, not yet final, that this command wrote."""
+        with suppress(FileError):
+            return (
+                path in self.drafts and read_text(str(path)).split() == self.drafts[path][1].split()
+            )
+        return False
+
+    def hold(self, path: Path) -> None:
+        """Tell other commands that this one refers to the trace in `path`."""
+        self.let_go(path)
+        if len(self.held) == MAX_HELD:
+            self.let_go(next(iter(self.held)))
+        with suppress(OSError):  # some file systems have no locks
+            self.held[path] = locks.lock(path, is_shared=True)
+        with suppress(OSError):  # renews `st_ctime`, which outlasts the lock, and keeps the seal
+            os.utime(path, ns=(time.time_ns(), path.stat().st_mtime_ns))
+
+    def let_go(self, path: Path) -> None:
+        if path in self.held:
+            os.close(self.held.pop(path))
+
+    def is_held_by_others(self, path: Path) -> bool:
+        self.let_go(path)
         try:
-            old, new = read_header(read_text(str(path))), read_header(text)
-        except FileError:
-            return False
-        # Never overwrite a file that is no trace, or that a newer release wrote.
-        if "format" not in old or newer_version_problem(old["format"], old.get("version")):
-            return False
-        if variant_name(old) != variant_name(new):
-            return False
-        return all(old[key] == new.get(key) for key in IDENTITY if key in old)
+            os.close(locks.lock(path))
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
+
+    def withdraw(self, path: Path | None) -> None:
+        """Delete a trace that was not final, if this command has written it and nobody uses it."""
+        if path is not None and path in self.drafts and not self.is_held_by_others(path):
+            with suppress(FileError):
+                generated.remove_generated(path, self.is_own_draft(path))
+            del self.drafts[path]
+
+
+def release(held: dict[Path, int]) -> None:
+    while held:
+        os.close(held.popitem()[1])

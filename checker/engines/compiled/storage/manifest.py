@@ -6,10 +6,10 @@ This file, the *manifest*, records the inputs of the search and the progress mad
 from __future__ import annotations
 
 import json
-import os
 import zlib
 from collections.abc import Mapping
 from pathlib import Path
+from tempfile import TemporaryFile
 from typing import Any
 
 from roamcheck.checker.support.storage.files import (
@@ -20,6 +20,7 @@ from roamcheck.checker.support.storage.files import (
 )
 from roamcheck.checker.support.storage.manifests import reject_newer
 from roamcheck.checker.support.storage.resume import reuse_or_archive
+from roamcheck.checker.support.storage.writing import atomic_file
 from roamcheck.nodes.errors import EngineSetupError
 from roamcheck.nodes.support.parsing import parse_json
 
@@ -27,6 +28,7 @@ from .store import StoreError, as_store_error
 
 MANIFEST = "checkpoint.json"
 FOLDERS = ("frontier", "visited", "tables")  # where the Spark engine keeps its checkpoint data
+LOGS = ("parents", "steps", "degrees", "edges", "full")  # the compiled engine's files NAME.bin
 
 
 class CheckpointError(EngineSetupError):
@@ -47,9 +49,7 @@ class Manifest:
     def prepare(self) -> None:
         """Create the folder and verify that it is writable. Raises OSError or StoreError."""
         self.folder.mkdir(parents=True, exist_ok=True)
-        probe = self.folder / f".{MANIFEST}.new"
-        probe.write_bytes(b"")
-        probe.unlink()
+        TemporaryFile(dir=self.folder).close()
 
     def begin(self) -> dict[str, Any] | None:
         """Prepare the folder and return the saved progress, if any. Raises CheckpointError."""
@@ -103,17 +103,9 @@ class Manifest:
     def write(self, body: Mapping[str, Any], durable: bool) -> None:
         """Replace the manifest atomically, with fsync if `durable`. Raises StoreError."""
         text = dumps({"about": self.about, **body})
-        with as_store_error(str(self.folder)):
-            temporary = self.folder / f".{MANIFEST}.new"
-            with temporary.open("w", encoding="utf-8") as file:
-                file.write(
-                    f'{{"format": {json.dumps(self.format_name)}, "checksum": {checksum(text)},'
-                    f' "search": {text}}}\n'
-                )
-                file.flush()
-                if durable:
-                    os.fsync(file.fileno())
-            temporary.replace(self.folder / MANIFEST)
+        head = f'"format": {json.dumps(self.format_name)}, "checksum": {checksum(text)}'
+        with as_store_error(str(self.folder)), atomic_file(self.folder / MANIFEST, durable) as file:
+            file.write(f'{{{head}, "search": {text}}}\n'.encode())
 
 
 def checksum(text: str) -> int:

@@ -5,8 +5,8 @@ import os
 import pytest
 
 from roamcheck import UsageError, check
-from roamcheck.checker.support.storage import scratch
-from roamcheck.checker.support.storage.scratch import exclusive
+from roamcheck.checker.support.storage import locks
+from roamcheck.checker.support.storage.locks import exclusive
 from roamcheck.checker.sweeps.plans.sweep import run_sweep
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from support.sweeps import SCENARIOS, small_plan, stable_rows
@@ -17,12 +17,12 @@ IN_USE = "is in use by another run"
 
 @pytest.fixture(autouse=True)
 def no_waiting(monkeypatch):
-    monkeypatch.setattr(scratch, "RETRY_SECONDS", 0)
+    monkeypatch.setattr(locks, "RETRY_SECONDS", 0)
 
 
 def test_a_lock_that_is_about_to_be_released_is_waited_for(tmp_path, monkeypatch):
-    held = [scratch.lock(tmp_path)]
-    monkeypatch.setattr(scratch.time, "sleep", lambda _: os.close(held.pop()))
+    held = [locks.lock(tmp_path)]
+    monkeypatch.setattr(locks.time, "sleep", lambda _: os.close(held.pop()))
     with exclusive(tmp_path):
         assert not held
 

@@ -4,6 +4,7 @@ import json
 import os
 from pathlib import Path
 
+import pyarrow as pa
 import pytest
 
 from roamcheck.checker.support.storage.files import FileError
@@ -70,6 +71,5 @@ def test_a_file_is_on_the_disk_before_it_gets_its_name(tmp_path, monkeypatch):
     path = tmp_path / "rows"
     seen = []
     monkeypatch.setattr(os, "fsync", lambda fd: seen.append((os.fstat(fd).st_size, path.exists())))
-    with parquet.atomic_file(path) as file:
-        file.write(b"abc")
-    assert seen == [(3, False)]
+    parquet.write_table(path, pa.table({"a": [1]}))
+    assert seen == [(path.stat().st_size, False)]

@@ -366,7 +366,7 @@ def test_prove_refuses_a_python_model_without_a_graph(stored):
         ("sweep MODEL --master none --out out", "--workers 0"),
         ("sweep MODEL --master local[1] --out out", "--workers 2"),
         ("sweep MODEL --out out", "--workers 1"),
-        ("sweep --brokers 2 --pending 1 --master none --out out", "--radio silent:1"),
+        ("sweep --brokers 2 --pending 1 --master none --out out", "--radio silent:0"),
         ("check MODEL", "--resume"),
         ("check MODEL", "--master local"),
         ("check MODEL --world both", "--checkpoint saved"),

@@ -1,7 +1,10 @@
-"""Limit how many moves may overlap in a scope.
+"""Limit how many moves may overlap in a scope, and how many messages may be lost meanwhile.
 
 Each state stores an `Allowance` of moves. It is refilled once nothing is pending or, with
 `--pending`, once little is.
+
+A loss is no move, or the move that sends a message could leave no room to lose it. If losses are
+limited, they have their own count, which only an idle state refills, even with `--pending`.
 
 Publishing usually needs no limit, since an event is published again only after it has left the
 network. But a user's protocol may answer an event with an *echo*: a message that does not name the
@@ -24,10 +27,11 @@ from .scopes import Scope
 
 @dataclass(frozen=True, slots=True)
 class Allowance:
-    """The number of moves and publications that the environment may still make."""
+    """The number of moves, publications and losses that the environment may still cause."""
 
     moves: int
     publications: int | None  # None: any number
+    losses: int | None  # None: any number
 
     def after_move(self) -> Allowance | Disabled:
         return replace(self, moves=self.moves - 1) if self.moves else Disabled("few moves overlap")
@@ -39,37 +43,56 @@ class Allowance:
             return Disabled("few publications overlap")
         return replace(self, publications=self.publications - 1)
 
+    def after_loss(self) -> Allowance | Disabled:
+        if self.losses is None:
+            return self
+        if self.losses == 0:
+            return Disabled("few messages are lost between two idle states")
+        return replace(self, losses=self.losses - 1)
 
-NOTHING = Allowance(moves=0, publications=0)
+
+NOTHING = Allowance(moves=0, publications=0, losses=0)
 
 
 class AllowanceRules:
     """The rules that update the allowance after each step.
 
-    The allowance is refilled unless too much is pending (the mark LOADED). With `--pending`, it
-    also drops to zero while too much is pending.
+    Moves and publications are refilled unless too much is pending (the mark LOADED). With
+    `--pending`, they also drop to zero while too much is pending. Losses are refilled unless
+    anything is pending.
     """
 
     def __init__(self, scope: Scope, max_publications: int | None, mark: Marks) -> None:
         self.counts_pending = scope.counts_pending
         if scope.counts_pending:
-            self.full = Allowance(moves=1, publications=1)
+            self.full = Allowance(moves=1, publications=1, losses=scope.losses)
         else:
-            self.full = Allowance(scope.overlap, max_publications)
+            self.full = Allowance(scope.overlap, max_publications, scope.losses)
         self.is_used = mark["has moved"]
         self.is_left = mark["may move"]
+        self.has_lost = mark["has lost"]
+        # The mark of a slot with pending work. If losses are not counted, no slot gets a mark, so
+        # the scope's 0 or None replaces any other number of losses at once.
+        self.is_busy = mark["is busy"] if scope.losses else 0
 
     def rules(self) -> Iterable[Rule]:
-        yield Rule(self.is_used, unless=LOADED, rewrite=lambda slot, left: self.full)
+        yield Rule(self.is_used, LOADED, lambda _, left: replace(self.full, losses=left.losses))
+        yield Rule(
+            self.has_lost, self.is_busy, lambda _, left: replace(left, losses=self.full.losses)
+        )
         if self.counts_pending:
-            yield Rule(self.is_left, unless=NOT_LOADED, rewrite=lambda slot, left: NOTHING)
+            yield Rule(
+                self.is_left, NOT_LOADED, lambda _, left: replace(NOTHING, losses=left.losses)
+            )
 
     def marks(self, left: Allowance) -> int:
         found = 0
-        if left != self.full:
+        if left != replace(self.full, losses=left.losses):
             found |= self.is_used
-        if left != NOTHING:
+        if left != replace(NOTHING, losses=left.losses):
             found |= self.is_left
+        if left.losses != self.full.losses:
+            found |= self.has_lost
         return found
 
 

@@ -36,7 +36,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.properties import delivered
 
 from .result import ResultOfScopes, ScopeResult
-from .scopes import Scope, ScopesSystem, moves_of
+from .scopes import Scope, ScopesSystem, loses_messages, moves_of
 
 
 def check_scopes(
@@ -161,7 +161,8 @@ def unfired_moves(hunt: Hunt, scopes: Sequence[ScopeResult]) -> tuple[str, ...]:
     fired = {kind for scope in scopes for kind in scope.fired}
     if "publish" in fired:
         fired.add("publisher-move")
-    return tuple(kind for kind in moves_of(hunt) if kind not in fired)
+    expected = [*moves_of(hunt), "lose"] if loses_messages(hunt) else moves_of(hunt)
+    return tuple(kind for kind in expected if kind not in fired)
 
 
 def caveats(scopes: Sequence[ScopeResult]) -> list[CodedWarning]:
@@ -180,11 +181,8 @@ def unfired_caveats(system: ScopesSystem, unfired: Sequence[str]) -> Iterator[Co
     """
     for kind in unfired:
         if kind == "lose":
-            yield CodedWarning(
-                Code.UNUSED_MOVE,
-                "no message is ever lost; a move must send one first, so allow 2 at once",
-                subject=kind,
-            )
+            text = "no message is ever lost, since none crosses a lossy link in these networks"
+            yield CodedWarning(Code.UNUSED_MOVE, text, subject=kind)
         elif system.has_chosen_kinds:
             yield CodedWarning(
                 Code.UNUSED_MOVE, f"the move {kind} never fires in these networks", subject=kind

@@ -22,7 +22,7 @@ from roamcheck.checker.support.options import EngineOptions
 
 from .check import caveats
 from .result import ResultOfScopes
-from .scopes import Scope, Sizes
+from .scopes import Scope, Sizes, loses_messages
 
 # The scopes, cheapest first, as timed on the repaired protocol. Consecutive scopes of one size
 # share their memoized results.
@@ -71,6 +71,8 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     parts = {field.name: getattr(result, field.name) for field in fields(result)}
     parts["warnings"] = tuple(dict.fromkeys((*result.warnings, *caveats(closed))))
     parts["disagreements"] = disagreements
+    if system.hunt.limits_losses and loses_messages(system.hunt):
+        parts["notes"] = (*result.notes, "the scopes lose no messages, since --losses is given")
     return ResultOfScopes(**parts, scopes=results)
 
 
@@ -82,11 +84,22 @@ def scopes_within(hunt: Hunt) -> list[Scope]:
     if hunt.limits_moves:
         return []
     return [
-        scope
+        replace(scope, losses=ladder_losses(hunt, scope))
         for scope in LADDER
         if scope.sizes.brokers in hunt.brokers
         and scope.sizes.subscribers in (hunt.subscribers or range(1, scope.sizes.brokers + 1))
     ]
+
+
+def ladder_losses(hunt: Hunt, scope: Scope) -> int:
+    """Return how many messages a scope of the ladder may lose between two idle states.
+
+    `--losses` limits a whole run, which a scope cannot do, so the scope then loses none. With several
+    brokers, a second loss would keep the ladder from reaching its later scopes.
+    """
+    if hunt.limits_losses or not loses_messages(hunt):
+        return 0
+    return hunt.config.scenario.free.losses if scope.sizes.brokers == 1 else 1
 
 
 class BrokerLadder(Ladder):
@@ -103,10 +116,6 @@ class BrokerLadder(Ladder):
         # too.
         self.inherited: str | None = None
         hunt = search.system.hunt
-        if hunt.limits_losses:  # a scope would lose any number of messages
-            scenario = hunt.config.scenario
-            scenario = replace(scenario, free=replace(scenario.free, losses=0))
-            hunt = replace(hunt, config=replace(hunt.config, scenario=scenario))
         options = EngineOptions(first=True, workers=search.worker_count)
         self.scope_search = ScopeSearch(hunt, self.keep, options, doubtful_states=DOUBTFUL_STATES)
 

@@ -28,8 +28,6 @@ from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode
-from roamcheck.model.papers.scenario import ASSUMPTIONS
-from roamcheck.nodes.errors import UsageError
 
 from .configurations import judge_rows
 from .gating import gated_row
@@ -118,15 +116,6 @@ def scope_columns(result: ListsScopes, saves_traces: bool = True) -> JobRow:
     return row | {"result": json.dumps(record)}
 
 
-def parse_scope_radio(text: str) -> Radio:
-    """Parse `--radio` for a scope, which takes no count of losses. Raises UsageError."""
-    if text not in ASSUMPTIONS["radio"]:
-        raise UsageError(
-            f"--radio {text!r}: expected reliable, detected or silent, since a loss is a move here"
-        )
-    return Radio(text, 0)
-
-
 def plan_scopes(
     axes: Axes, mutants: Sequence[str | None], max_states: int | None, bounds: Mapping[str, Any]
 ) -> ScopePlan:
@@ -138,18 +127,20 @@ def plan_scopes(
     systems: dict[str, ScopesSystem] = {}
     names: list[JobRow] = []
     for keywords, mutant in product(axes.combinations(), mutants or [None]):
-        del keywords["losses"]
         system = load_scopes(mutant=mutant, **bounds, **keywords)
         config = system.config
-        key = signature(config_to_json(config), mutant, system.hunt.kinds, max_states, __version__)
+        losses = system.scopes[0].losses
+        inputs = config_to_json(config), mutant, system.hunt.kinds, losses, max_states
+        key = signature(*inputs, __version__)
         if key not in systems:
             systems[key] = system
             columns = config_columns(config, keywords["readings"] or "printed")
-            names.append(columns | {"mutant": mutant, "radio": config.assume.radio})
+            radio = Radio(config.assume.radio, losses)
+            names.append(columns | {"mutant": mutant, "radio": str(radio)})
     names = [row | {"label": label} for row, label in zip(names, labels(names), strict=True)]
     hunts = [system.hunt for system in systems.values()]
     review_mutants(hunts)
-    scopes = system.scopes  # the same in every configuration
+    scopes = system.scopes  # the same in every configuration, apart from their losses
     # `--resume` needs only "configurations". The earlier entries give a clearer error, which names
     # the first entry that differs.
     asked = {
@@ -167,27 +158,29 @@ def plan_scopes(
                 "key": key,
                 "base": system.config.protocol,
                 "properties": list(system.config.properties),
+                "losses": system.scopes[0].losses,
                 "bounds": system.stored_heading()[1:],  # without its name
                 "facts": fact_pairs(system.heading()[1:]),
             }
             for row, (key, system) in zip(names, systems.items(), strict=True)
         ],
     }
+    cells = product(enumerate(systems), range(len(scopes)))
     jobs = JobList(
         Job(
-            signature(key, scope.label()),
+            signature(key, scopes[position].label()),
             number,
-            payload=(index, scope),
-            cost=estimate_seconds(scope, is_lossy=names[index]["radio"] != "reliable"),
+            payload=(index, systems[key].scopes[position]),
+            cost=estimate_seconds(systems[key].scopes[position]),
             is_large=True,
         )
-        for number, ((index, key), scope) in enumerate(product(enumerate(systems), scopes))
+        for number, ((index, key), position) in enumerate(cells)
     )
     checker = ScopeChecker(names, options, list(systems.values()))
     return ScopePlan(SCOPES, asked, jobs, JobLimits(seeds=()), checker)
 
 
-def estimate_seconds(scope: Scope, is_lossy: bool) -> float:
+def estimate_seconds(scope: Scope) -> float:
     """Guess a job's duration from the numbers of brokers, subscribers, filters and events.
 
     The guess only orders the jobs, so that the longest does not start last.
@@ -195,7 +188,7 @@ def estimate_seconds(scope: Scope, is_lossy: bool) -> float:
     brokers, subscribers, filters, events = scope.sizes
     sizes = 25.0 ** (brokers - 2) * 30.0 ** (subscribers - 1) * 10.0 ** (filters + events - 2)
     overlap = 8.0 ** (scope.overlap - 2 + scope.counts_pending)
-    return sizes * overlap * (10 if is_lossy else 1)
+    return sizes * overlap * (1 if scope.losses == 0 else 10)
 
 
 def record_of(row: JobRow) -> Row:

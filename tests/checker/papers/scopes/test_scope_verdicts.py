@@ -60,7 +60,7 @@ def test_a_pass_names_its_scopes_bounds_and_unfired_moves():
     ("keywords", "warning"),
     [
         ({"kinds": ["client-move", "merge"]}, "the move merge never fires"),
-        ({"pending": 1, **LOSSY}, "no message is ever lost"),
+        ({"radio": "silent", "client_links": "instant"}, "no message is ever lost"),
     ],
 )
 def test_a_requested_move_that_never_fires_is_a_doubt(keywords, warning):
@@ -259,7 +259,7 @@ def test_an_interrupted_check_claims_nothing(monkeypatch):
         ({"brokers": "2-32"}, "takes 1-6"),
         ({"brokers": 2, "filters": 4}, "takes 1-3"),
         ({"brokers": 2, "moves": 3}, "moves does not apply"),
-        ({"brokers": 2, "losses": 1}, "a loss is a move"),
+        ({"brokers": 2, "losses": 1, "radio": "reliable"}, "contradicts"),
         ({"brokers": 2, "pending": 0}, "at least 1"),
         ({"brokers": 2, "fingerprint_bits": 128}, "fingerprint_bits does not apply"),
         ({"brokers": 2, "engine": "reference"}, "does not apply"),

@@ -71,6 +71,18 @@ def test_each_row_is_the_check_of_its_scope():
     assert (manifest["format"], manifest["asked"]["max_states"]) == (formats.SWEEP, None)
 
 
+def test_each_radio_has_its_own_bound_on_losses():
+    sweep = "sweep --brokers=1 --concurrent-moves=1 --kinds=subscribe --out=out --master=none"
+    radios = [f"--radio=silent{bound}" for bound in (":1", ":3", "")]
+    code, record = as_json(*sweep.split(), REPAIR, "--reading=acknowledged-links=on", *radios)
+    assert (code, [row["losses"] for row in record["scopes"]]) == (0, [1, 3, None])
+    assert all("lose" in row["moves_fired"] for row in record["scopes"])
+    assert len({row["states"] for row in record["scopes"]}) == 3
+    text = " ".join(roamcheck("report", "out").stdout.split())
+    assert "at most 3 messages between two idle states" in text
+    assert "loses any number of messages" in text
+
+
 def test_scope_at_the_limit_of_states_has_no_verdict():
     done = roamcheck(*SWEEP, REPAIR, "--max-states=1000")
     assert done.returncode == 3
@@ -127,7 +139,7 @@ def test_each_scope_has_a_process_that_ends_with_it():
 
 
 @pytest.mark.parametrize(
-    "option", ["--radio=silent:1", "--moves=2", "--seeds=0", "--loss=0.1", "figure-1b"]
+    "option", ["--radio=silent:0", "--moves=2", "--seeds=0", "--loss=0.1", "figure-1b"]
 )
 def test_option_without_a_meaning_is_refused_in_one_line(option):
     done = roamcheck(*SWEEP, option)
@@ -142,7 +154,7 @@ def test_option_without_a_meaning_is_refused_in_one_line(option):
         {"pending": 1, "examples": 3},
         {"pending": 1, "loss": 0.1},
         {"pending": 1, "moves": 2},
-        {"pending": 1, "params": {"radio": "silent:1"}},
+        {"pending": 1, "params": {"radio": "silent:0"}},
         {"pending": 1, "target": "figure-1b"},
         {"filters": 2},
     ],

@@ -28,6 +28,7 @@ from roamcheck.checker.sweeps.report.summaries.kinds import (
 )
 from roamcheck.checker.sweeps.report.wording import changes, overview, probabilities
 from roamcheck.checker.sweeps.report.wording.overview import Counts
+from roamcheck.checker.sweeps.schema import loss_text
 from roamcheck.spec.properties import PROPERTIES, failure_label
 
 from .causes import Traces, render_causes
@@ -274,7 +275,7 @@ def errors(summary: Summary) -> str:
     for row in summary.errors:
         seed = None if row["seed"] is None else f"seed {row['seed']}"
         name = row.get("label") or row.get("scenario") or row["place"]
-        loss = f"loss {row['loss']}" if "loss" in row else None
+        loss = f"loss {loss_text(row)}" if "loss" in row else None
         protocol = None if row.get("protocol") == name else row.get("protocol")
         job = ", ".join(filter(None, (name, protocol, row.get("radio"), loss, seed)))
         rows.append([job, row["error"]])

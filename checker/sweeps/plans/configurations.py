@@ -26,7 +26,7 @@ from .rows import OUTCOMES
 COLUMNS = (
     *("number", "network", "label", "scenario", "outcome", "exit_code"),
     *("warnings", "warning_codes", "warning_subjects", "gate_facts", "passes_strict"),
-    *("seed", "place", "protocol", "loss", "reading_values", *SETTINGS),
+    *("seed", "place", "protocol", "loss", "keyed_loss", "reading_values", *SETTINGS),
     *("fault_model", "complete", "bounded", "states", "verdicts"),
 )
 # Random searches that agree in these columns are judged only once.

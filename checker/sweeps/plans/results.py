@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 import pyarrow as pa
 
 from roamcheck.checker.sweeps.jobs import Job, JobList
-from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict
+from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict, given_loss
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
@@ -29,8 +29,8 @@ MAX_LISTED_PER_CONFIGURATION = 10
 MAX_ERRORS_PER_CONFIGURATION = 10  # the most errors that a large sweep lists
 MAX_UNMERGED_TABLES = 64
 # If a job that computes probabilities has no result, these columns identify it, together with its
-# parameters and link assumptions.
-UNSOLVED_NAMES: Final = ("place", "protocol", "readings", "radio", "loss")
+# parameters, link assumptions and loss.
+UNSOLVED_NAMES: Final = ("place", "protocol", "readings", "radio")
 WARNING_COLUMNS: Final = ("warnings", "warning_codes", "warning_subjects")
 # Maps a list column to the field that groups its items. For each group, the results list the search
 # with the shortest trace. Reached goals are only in `verdicts`, not in `traces`.
@@ -133,7 +133,7 @@ def json_results(
     columns = [
         *("job", "number", "seed", "params", "world", "result", "error", "exit_code", "seconds"),
         *UNSOLVED_NAMES,
-        *("outcome", "network", *WARNING_COLUMNS),
+        *("loss", "keyed_loss", "outcome", "network", *WARNING_COLUMNS),
     ]
     names_model = MODELS in (store.manifest() or {}).get("asked", ())
     rows, unlisted = listed_rows(store, columns)
@@ -170,7 +170,8 @@ def json_result(row: JobRow) -> Row:
     """Return a job's row as a record of `grid.jsonl`."""
     if row["error"] is not None or row["result"] is None:
         record: Row = {key: row[key] for key in ("world", "error", "exit_code")}
-        if row["loss"] is not None:
+        if (loss := given_loss(row)) is not None:
+            record["loss"] = loss
             record |= {key: row[key] for key in (*UNSOLVED_NAMES, "outcome", *WARNING_COLUMNS)}
         return {"set": row["params"], **record}
     seconds = round(row["seconds"], 3)

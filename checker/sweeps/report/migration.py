@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from math import isfinite
@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pyarrow as pa
 
+from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import MAX_MANIFEST_BYTES, FileError, exists, read_text
 from roamcheck.checker.support.storage.jsonlines import content_lines, parse_object
@@ -51,6 +52,8 @@ from roamcheck.model.papers.scenario import WORLDS, Assumptions
 from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.model.support import formats
 
+from .wording.limits import has_returns_by_table
+
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
@@ -67,6 +70,7 @@ def open_sweep(location: str, session: SparkSession | None) -> Iterator[Store]:
     store = open_store(location, session)
     manifest = sweep_manifest(store)
     if manifest["format"] in CURRENT_FORMATS:
+        store.has_text_loss = manifest["format"] != formats.SWEEP
         yield store
         return
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:
@@ -99,8 +103,31 @@ def sweep_manifest(store: Store) -> Manifest:
     if manifest["kind"] in (HUNT, SCOPES):
         own_types: dict[str, type] = {"seed": int} if manifest["kind"] == HUNT else {"scopes": list}
         with reporting_damage(f"{store.location}/{MANIFEST}"):
-            _require_configurations(manifest["asked"], own_types)
+            asked = manifest["asked"]
+            _require_configurations(asked, own_types)
+            is_old = manifest["format"] != formats.SWEEP
+            if is_old and manifest["kind"] == SCOPES and "nodes" not in asked:
+                for entry in asked["configurations"]:
+                    _correct_scope_bounds(entry, asked["reading"])
     return manifest
+
+
+def _correct_scope_bounds(entry: Row, readings: Mapping[str, str]) -> None:
+    """Make the stored bounds of a configuration of scopes say what release 0.15 or earlier checked.
+
+    A loss counted as a move then, and the default reading was return-to=table.
+    """
+
+    def corrected(line: str) -> str:
+        is_protocol = line.startswith(f"protocol {entry['protocol']} (")
+        if is_protocol and "return-to" not in line and has_returns_by_table(entry, readings):
+            has_exceptions = "except for" in display_heading(line)
+            return f"{line}, {'' if has_exceptions else 'except for '}return-to=table"
+        return line.replace("any number of messages", "messages only within the bound on moves")
+
+    entry["bounds"] = [*map(corrected, entry["bounds"])]
+    if "facts" in entry:
+        entry["facts"] = [[label, corrected(text)] for label, text in entry["facts"]]
 
 
 def _require_configurations(asked: Row, asked_types: dict[str, type]) -> None:

@@ -153,7 +153,8 @@ class RemoteStore(ClusterStore):
         """Return the Parquet files of a subfolder, or an empty DataFrame if there are none."""
         if self.open_text(name) is None:
             return frames.empty_frame(self.session, schema)
-        return frames.read_parquet(self.session, [f"{self.location}/{name}"], schema)
+        uri = f"{self.location}/{name}"
+        return frames.read_parquet(self.session, [uri], schema, self.has_text_loss)
 
     def frame(self) -> DataFrame:
         return frames.deduplicate(frames.union([self.table("jobs", self.schema), *self.newer]))
@@ -183,7 +184,7 @@ class RemoteStore(ClusterStore):
         # Listing a folder takes fewer requests than looking up each of its files.
         is_whole = len(pieces) == len(self.pieces())
         uris = [f"{self.location}/jobs"] if is_whole else map(unquote, pieces)
-        return frames.read_parquet(self.session, uris, self.schema)
+        return frames.read_parquet(self.session, uris, self.schema, self.has_text_loss)
 
     def revision(self) -> object:
         return self.writes

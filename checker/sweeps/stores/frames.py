@@ -27,6 +27,10 @@ WRITE_OPTIONS = {
     "mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
     "compression": "zstd",
 }
+FROM_TEXT_LOSS = {
+    "loss": "try_cast(loss AS DOUBLE) AS loss",
+    "keyed_loss": "CASE WHEN contains(loss, '=') THEN loss END AS keyed_loss",
+}
 
 
 def spark_schema(schema: pa.Schema) -> StructType:
@@ -44,7 +48,14 @@ def escape_glob(uri: str) -> str:
     return re.sub(r"[\\{}\[\]*?]", r"\\\g<0>", uri)
 
 
-def read_parquet(session: SparkSession, uris: Iterable[str], schema: pa.Schema) -> DataFrame:
+def read_parquet(
+    session: SparkSession, uris: Iterable[str], schema: pa.Schema, has_text_loss: bool = False
+) -> DataFrame:
+    """Return the files' rows. `has_text_loss` converts them as `schema.with_numeric_loss` does."""
+    if has_text_loss and "loss" in schema.names:
+        stored = schema.set(schema.get_field_index("loss"), pa.field("loss", pa.string()))
+        columns = (FROM_TEXT_LOSS.get(name, f"`{name}`") for name in schema.names)
+        return read_parquet(session, uris, stored).selectExpr(*columns)
     reader = session.read.schema(spark_schema(schema))
     strict = reader.options(ignoreCorruptFiles="false", ignoreMissingFiles="false")
     return strict.parquet(*map(escape_glob, uris))

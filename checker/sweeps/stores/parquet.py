@@ -17,7 +17,7 @@ import pyarrow.parquet as pq
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.writing import write_file
-from roamcheck.checker.sweeps.schema import JobRow
+from roamcheck.checker.sweeps.schema import JobRow, with_numeric_loss
 from roamcheck.nodes.support.parsing import LimitError
 
 # Bytes read as one group. Summarizing a group takes several times this memory.
@@ -103,7 +103,7 @@ def read_table(
         if sum(group.total_byte_size for group in groups) > MAX_UNPACKED_BYTES:
             problem = LimitError.of_size(MAX_UNPACKED_BYTES, "uncompressed bytes")
             raise FileError(f"{path}: {problem}; {DAMAGE_HINT}")
-        return reader.read(columns, use_threads=False)
+        return with_numeric_loss(reader.read(columns, use_threads=False))
 
 
 def read_groups(files: Sequence[Path], columns: Sequence[str]) -> Iterator[dict[Path, pa.Table]]:

@@ -115,3 +115,28 @@ def heard(net):
 def beacons(graph, flaw="", kind="eventually_always", **keywords):
     nodes = {name: Beacon(near, flaw) for name, near in graph.items()}
     return Network(nodes, graph, **({kind: [heard]} if kind else {}), **keywords)
+
+
+class Repeater(Peer):
+    def __init__(self, near):
+        super().__init__(near)
+        self.has_sent = False
+
+    def receive(self, sender, message):
+        if message != "poke":
+            super().receive(sender, message)
+        elif self.near and not self.has_sent:
+            self.has_sent = True
+            for neighbour in self.near * 2:
+                self.send(neighbour, "news")
+
+
+def repeats(graph, fault, budget):
+    """A move makes n00 send its news twice, and n01 must get it once or twice."""
+
+    def informed(net):
+        return not net.nodes["n00"].has_sent or net.nodes["n01"].count in (1, 2)
+
+    nodes = {name: Repeater(near) for name, near in graph.items()}
+    may = [Inject("n00", "poke")]
+    return Network(nodes, graph, may=may, eventually_always=[informed], **{fault: budget})

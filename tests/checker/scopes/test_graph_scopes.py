@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Network, Program, check, hunt, replay, search
+from roamcheck import ALL, Network, Program, check, hunt, replay, search
 from roamcheck.checker.hunts.networks.runs import Shortfall
 from roamcheck.checker.scopes import ladder
 from roamcheck.checker.scopes.networks import hunt_scopes
@@ -40,6 +40,14 @@ def test_a_trace_replays_although_at_most_was_lifted(tmp_path):
 def test_a_failure_is_found_wherever_the_function_keeps_its_graph(place):
     (finding,) = checked("roaming", place=place).findings
     assert finding.graph == {"n00": [], "n01": []}
+
+
+@pytest.mark.parametrize(
+    ("fault", "budget", "faults"), [("losses", 2, 2), ("losses", ALL, 2), ("duplicates", 1, 1)]
+)
+def test_a_fault_does_not_count_against_the_concurrent_moves(fault, budget, faults):
+    trace = checked("repeats", fault=fault, budget=budget)["informed"].trace
+    assert sum(step.action in ("lose", "deliver again later") for step in trace.steps) == faults
 
 
 def test_networks_that_differ_only_in_nodes_and_links_share_a_search():

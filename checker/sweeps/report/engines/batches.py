@@ -14,7 +14,7 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from roamcheck.checker.support.interrupts import check_interrupt
-from roamcheck.checker.sweeps.schema import JOBS
+from roamcheck.checker.sweeps.schema import JOBS, with_numeric_loss
 from roamcheck.checker.sweeps.stores.local_store import LocalStore, without
 from roamcheck.checker.sweeps.stores.parquet import reporting_damage
 
@@ -75,7 +75,7 @@ def read_file(path: Path, columns: Columns) -> Iterator[tuple[int, pa.Table]]:
         ]
         start = 0
         for batch in parquet.iter_batches(BATCH_ROWS, columns=leaves, use_threads=False):
-            yield start, conform(batch, schema)
+            yield start, conform(with_numeric_loss(pa.Table.from_batches([batch])), schema)
             start += len(batch)
             check_interrupt()
 

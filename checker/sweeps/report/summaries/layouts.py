@@ -14,7 +14,7 @@ CONFIGURATION = (
 JOB_COLUMNS = (
     *CONFIGURATION,
     *("job", "engine", "seed", "outcome", "params", "complete", "bounded", "states", "runs"),
-    *("error", "seconds", "fault_model", "loss", "passes_strict"),
+    *("error", "seconds", "fault_model", "loss", "keyed_loss", "passes_strict"),
 )
 TALLIES = {
     # The time is summed as an integer, so that it does not depend on the order of the jobs.

@@ -27,8 +27,7 @@ RESULTS = ("outcome", "complete", "states", "probabilities", "fault_model", "war
 
 def configurations(store: Store, keys: Collection[str] | None = None) -> list[JobRow]:
     """Return the rows of the jobs with these `keys` (default: all), in the order of the plan."""
-    rows = store.rows(
-        ["job", "number", *SETTINGS, *RESULTS, "passes_strict", "warning_codes", "warning_subjects"]
-    )
+    gate_columns = "passes_strict", "warning_codes", "warning_subjects"
+    rows = store.rows(["job", "number", *SETTINGS, "keyed_loss", *RESULTS, *gate_columns])
     chosen = (row for row in rows if keys is None or row["job"] in keys)
     return sorted(chosen, key=lambda row: row["number"])

@@ -17,7 +17,7 @@ SCENARIO_NAMES = "scenario, protocol, readings, radio"
 ALIKE = "scenario, place, readings, radio, world, in_flight, bounce, client_links"
 NETWORK_GROUPS = "number, label, world"
 NETWORK_NAMES = "network, label, world"
-PROBABILITY_NAMES = f"{NETWORK_NAMES}, {SCENARIO_NAMES}, loss"
+PROBABILITY_NAMES = f"{NETWORK_NAMES}, {SCENARIO_NAMES}, coalesce(keyed_loss, loss) AS loss"
 
 VERDICT_COUNTS = """
     count(*) AS jobs,

@@ -24,7 +24,7 @@ from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS
 from roamcheck.checker.sweeps.report.summaries.comparison import is_required
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary, Summary
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
-from roamcheck.checker.sweeps.schema import SETTINGS
+from roamcheck.checker.sweeps.schema import SETTINGS, loss_text
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS, SCOPES
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
@@ -167,8 +167,10 @@ def title_of(configuration: Configuration) -> str:
     parts = [configuration.name]
     if row.get("scenario") and not row.get("label"):
         parts.append(row.get("protocol", ""))
-    usual = {"radio": "reliable", "world": "real", "loss": None}
+    usual = {"radio": "reliable", "world": "real"}
     parts += [f"{key} {row.get(key)}" for key in usual if row.get(key) not in (None, usual[key])]
+    if loss := loss_text(row):
+        parts.append(f"loss {loss}")
     return ", ".join(filter(None, parts)) or row.get("place") or ""
 
 

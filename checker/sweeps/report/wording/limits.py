@@ -74,12 +74,16 @@ def parse_old_heading(lines: Iterable[str], default: str) -> Iterator[Fact]:
                 yield Fact(label, phrase.strip())
 
 
-def has_returns_by_table(entry: Mapping[str, Any]) -> bool:
+def has_returns_by_table(entry: Mapping[str, Any], readings: Mapping[str, str]) -> bool:
     """Return whether the configuration ran a published protocol with return-to=table.
 
-    That was the default up to release 0.15, so the options of an old sweep do not name it.
+    That was the default up to release 0.15, so the `readings` in an old sweep's options do not name
+    it. Before release 0.13, a configuration did not store its `reading_values` either.
     """
-    is_table = dict(entry.get("reading_values") or ()).get("return-to") == "table"
+    if values := entry.get("reading_values"):
+        is_table = dict(values).get("return-to") == "table"
+    else:
+        is_table = entry["readings"] == "printed" and "return-to" not in readings
     base = PROTOCOLS.get(entry.get("protocol", "").partition("+")[0])
     return is_table and base is not None and base.queues
 
@@ -90,7 +94,7 @@ def assumptions(entry: Mapping[str, Any], readings: Mapping[str, str]) -> Iterat
     code = f"the pseudocode {preset}"
     if entry["readings"] not in READINGS and entry.get("protocol", "").startswith(REPAIRED):
         code = "the default readings"  # the repaired protocol is in no paper
-    elif has_returns_by_table(entry):
+    elif has_returns_by_table(entry, readings):
         readings = {**readings, "return-to": "table"}
     changed = ", ".join(f"{name}={value}" for name, value in readings.items())
     yield f"{code}{changed and f', except for {changed}'}"

@@ -12,7 +12,7 @@ from roamcheck.checker.probability.interval import Interval, format_interval
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.summaries.probabilities import SETTINGS
-from roamcheck.checker.sweeps.schema import JobRow, shown_warnings
+from roamcheck.checker.sweeps.schema import JobRow, loss_text, shown_warnings
 
 
 def result_sentence(rows: Sequence[JobRow]) -> str:
@@ -37,7 +37,7 @@ def varied_settings(rows: Sequence[JobRow]) -> list[str]:
     distinct = 1
     for name in SETTINGS:
         # This omits a setting that follows from earlier ones, as `bounce` does from the world.
-        count = len({tuple(row.get(key) for key in (*names, name)) for row in rows})
+        count = len({tuple(setting(row, key) for key in (*names, name)) for row in rows})
         if count > distinct or name == "loss":
             names.append(name)
             distinct = count
@@ -45,11 +45,11 @@ def varied_settings(rows: Sequence[JobRow]) -> list[str]:
 
 
 def setting(row: JobRow, name: str) -> str:
-    return str(row.get(name) or "")
+    return loss_text(row) if name == "loss" else str(row.get(name) or "")
 
 
 def job_name(row: JobRow, names: Sequence[str]) -> str:
-    parts = (f"loss {row['loss']}" if name == "loss" else setting(row, name) for name in names)
+    parts = (f"loss {loss_text(row)}" if name == "loss" else setting(row, name) for name in names)
     return ", ".join(filter(None, parts))
 
 
@@ -87,11 +87,11 @@ def notes(rows: Sequence[JobRow]) -> Iterator[str]:
         yield f"0 wherever it was computed: {', '.join(zeros)}"
     if cut := sum(not row["complete"] for row in solved):
         yield f"[a, b] are bounds: --max-states stopped {plural(cut, 'configuration')}"
-    shared = [
-        f"{heading} {solved[0].get(name)}"
-        for name, heading in SETTINGS.items()
-        if name != "place" and len({row.get(name) for row in solved}) == 1 and solved[0].get(name)
-    ]
+    shared = []
+    for name, heading in SETTINGS.items():
+        values = {setting(row, name) for row in solved}
+        if name != "place" and len(values) == 1 and "" not in values:
+            shared.append(f"{heading} {values.pop()}")
     if shared:
         yield f"in every configuration: {', '.join(shared)}"
     assumed = Counter(phrase for row in solved for phrase in row["fault_model"] or ())

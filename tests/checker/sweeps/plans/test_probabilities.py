@@ -65,6 +65,7 @@ def test_each_combination_and_rate_is_a_job_and_resume_adds_rates(tmp_path):
     assert found == pytest.approx([0.1, 0.5, 0.01, 0.25])
     after = [*LocalStore(tmp_path / "out").rows()]
     assert (len(before), len(after)) == (2, 4)
+    assert sorted(row["loss"] for row in after) == [0.1, 0.1, 0.5, 0.5]
     assert all(row in after for row in before)
     assert sweep("repeating.py --set copies=1,2 --resume").returncode == 2
 

@@ -25,6 +25,7 @@ from roamcheck.checker.sweeps.jobs import PROVISIONAL
 from roamcheck.checker.sweeps.plans import results
 from roamcheck.checker.sweeps.plans.hunts import plan as hunt_plan
 from roamcheck.checker.sweeps.plans.sweep import run_sweep
+from roamcheck.checker.sweeps.report.migration import open_sweep
 from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores import local_store, parquet
@@ -34,6 +35,7 @@ from support import programs
 from support.commands import roamcheck
 from support.guide_queries import queried_shares, reported_shares
 from support.reports import report_json
+from support.stored import copy_sample
 from support.sweeps import (
     DEADLY,
     DEADLY_OUTCOMES,
@@ -126,6 +128,20 @@ def test_delivery_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:
     assert 0 < lossy["delivered"] < lossy["wanted"] == 30
     # Nothing is resent, and an event has one subscriber, so each lost message is one lost event.
     assert lossy["lost"] == lossy["wanted"] - lossy["delivered"]
+
+
+@pytest.mark.parametrize(
+    ("name", "losses"), [("odds", {(0, None), (0.2, None)}), ("keyed", {(None, "a→b=0.5")})]
+)
+def test_spark_reads_a_loss_that_was_stored_as_text(session, tmp_path, name, losses) -> None:
+    folder = copy_sample("0.15.0", name, tmp_path)
+    for location in (str(folder), folder.as_uri()):
+        with open_sweep(location, session) as store:
+            assert {*map(tuple, store.frame().select("loss", "keyed_loss").collect())} == losses
+    assert (
+        report_json(folder.as_uri(), master="local[2]")["probabilities"]
+        == (report_json(folder)["probabilities"])
+    )
 
 
 # A grid, since its JSON has the closing table too.

@@ -19,7 +19,7 @@ from roamcheck.model.interface import Disabled, Step, StepKind
 from roamcheck.model.scoped import ScopedNetwork
 from roamcheck.nodes.values.identity import is_same
 
-from .budget import ConcurrentCost
+from .budget import BudgetCost
 from .execution import Outcome
 from .layout import BUDGET
 from .network_layout import NetworkLayout
@@ -83,7 +83,9 @@ def counted_timeouts(
     steps = [*CountedTimeouts(factory, node, on_busy, cut_off=net.rare_timers).steps()]
     if net.early_timeouts:
         early = UntimedTimeouts(factory, node, on_busy, is_early=True)
-        steps += early.steps(ConcurrentCost("early"))
+        # An early timeout needs a message in flight, and the move that sent it may have used up
+        # `concurrent_moves`. So it spends only its own budget, as every fault does.
+        steps += early.steps(BudgetCost("early"))
     for step in steps:
         yield step if net.has_fair_timers else replace(step, kind=StepKind.MAY)
     if net.rare_timers:

@@ -140,3 +140,36 @@ def repeats(graph, fault, budget):
     nodes = {name: Repeater(near) for name, near in graph.items()}
     may = [Inject("n00", "poke")]
     return Network(nodes, graph, may=may, eventually_always=[informed], **{fault: budget})
+
+
+class Asker(Peer):
+    """Asks its neighbours once, and again at each timeout until one has answered."""
+
+    def __init__(self, near):
+        super().__init__(near)
+        self.phase = "new"
+
+    def receive(self, sender, message):
+        if message == "ask":
+            super().receive(sender, message)
+            self.send(sender, "answer")
+        elif message == "answer":
+            self.phase = "answered"
+        elif self.phase == "new" and self.near:
+            self.phase = "waiting"
+            self.timeout(self.near[0])
+
+    def timers(self):
+        return self.near if self.phase == "waiting" else ()
+
+    def timeout(self, name):
+        self.send(name, "ask")
+
+
+def asks(graph, early=None):
+    def asked_once(net):
+        return net.nodes["n01"].count < 2
+
+    nodes = {name: Asker(near) for name, near in graph.items()}
+    stated = {} if early is None else {"early_timeouts": early}
+    return Network(nodes, graph, may=[Inject("n00", "poke")], always=[asked_once], **stated)

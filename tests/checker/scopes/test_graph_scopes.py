@@ -50,6 +50,11 @@ def test_a_fault_does_not_count_against_the_concurrent_moves(fault, budget, faul
     assert sum(step.action in ("lose", "deliver again later") for step in trace.steps) == faults
 
 
+@pytest.mark.parametrize(("early", "exit_code"), [(0, 0), (1, 1), (ALL, 1), (None, 3)])
+def test_an_early_timeout_does_not_count_against_the_concurrent_moves(early, exit_code):
+    assert checked("asks", early=early).exit_code == exit_code
+
+
 def test_networks_that_differ_only_in_nodes_and_links_share_a_search():
     system = load_graph_scopes(f"{MODELS}:roaming", nodes=3, params={"place": "nodes"})
     assert Grouping(system.hunt).groups(every_graph(3)) == [every_graph(3)]

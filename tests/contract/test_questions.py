@@ -55,7 +55,6 @@ UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "Costs": {"cost"},
     "Reach": {"guide", "first"},
     "Generation": {"budget"},
-    "ScopeSweep": {"losses"},
     "DeliverySweep": {"losses"},
     "ModelDeliverySweep": {"losses"},
     "DeviationSweep": {"seconds"},

@@ -131,7 +131,8 @@ def test_frame_numbers_may_only_be_subtracted_and_compared():
         )
 
     protocol = variant(REPAIR, replace={frames.receive: receive})
-    result = roamcheck.check(protocol=protocol, brokers=1, max_states=5_000, **LOSSY)
+    bounds = {"brokers": 1, "concurrent_moves": 1, "max_states": 5_000}
+    result = roamcheck.check(protocol=protocol, **bounds, **LOSSY)
     assert result.exit_code == 3
     assert "compares 500 with a frame number" in result.scopes[0].refuted[Reduction.FRAMES]
 

@@ -83,6 +83,7 @@ def with_normal_steps(model, form):
         {**REPAIR, "brokers": 1, "pending": 2, "world": "ideal"},
         {**REPAIR, "brokers": 2, "concurrent_moves": 1, "kinds": ["link-down", "merge"]},
         {**FRAMES, "brokers": 1, "kinds": ["client-move"]},
+        {**FRAMES, "brokers": 1, "kinds": ["subscribe"], "pending": 2, "losses": 2},
         {"protocol": "phoenix", "brokers": 1, "assumptions": {"client-links": "instant"}},
     ],
 )
@@ -309,14 +310,14 @@ def test_runs_with_real_numbers_visit_only_known_normal_forms(keywords):
             else:
                 event = None if events_in_play(slots) else f"e{next(events, 1)}"
                 move = random_move(network, rng, [*model.layout.broker], event)
-                is_publication = len(move) > 1
-                if not moves_left and not is_publication:
+                is_free = len(move) > 1 or move[0][0] == "lose"  # a publication or a loss
+                if not moves_left and not is_free:
                     continue
                 for step in move:
                     is_taken = network.take(step)
                     while own := [step for step in network.enabled if "p1" in step]:
                         network.take(own[0])
-                moves_left -= is_taken and not is_publication
+                moves_left -= is_taken and not is_free
         highest = max(highest, network.value("s1").sent)
         publications += len(network.value("p1").published)
         assert not network.failures

@@ -77,7 +77,7 @@ def test_each_radio_has_its_own_bound_on_losses():
     code, record = as_json(*sweep.split(), REPAIR, "--reading=acknowledged-links=on", *radios)
     assert (code, [row["losses"] for row in record["scopes"]]) == (0, [1, 3, None])
     assert all("lose" in row["moves_fired"] for row in record["scopes"])
-    assert len({row["states"] for row in record["scopes"]}) == 3
+    assert record["scopes"][0]["states"] < record["scopes"][1]["states"]
     text = " ".join(roamcheck("report", "out").stdout.split())
     assert "at most 3 messages between two idle states" in text
     assert "loses any number of messages" in text

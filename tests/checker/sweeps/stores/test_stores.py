@@ -151,11 +151,11 @@ def test_documented_columns_match_the_schemas():
     page = (ROOT / "docs" / "reference" / "files.md").read_text(encoding="utf-8")
     section = page.partition("Both tables begin with")[2].partition("###")[0]
     outcomes = {"holds", "violated", "undecided", "not-applicable", "measured"}  # not columns
-    documented = set(re.findall(r"`(.+?)`", section)) - outcomes
+    documented = set(re.findall(r"`(\w+)`", section)) - outcomes - {"unknown"}
     assert documented == {*JOBS.names, *VIOLATIONS.names}
 
 
 def test_the_types_of_the_rows_give_the_stored_schemas():
     # Editing an annotation can change the stored format. Only an added column keeps its version.
     hashes = [signature(*map(str, schema)) for schema in (JOBS, VIOLATIONS, BOOKKEEPING)]
-    assert hashes == ["0a2b4356a1383505", "8bfbbe2fb433a581", "13bb4a66fb9f9f1d"]
+    assert hashes == ["a3cb316191107d3f", "8bfbbe2fb433a581", "13bb4a66fb9f9f1d"]

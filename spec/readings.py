@@ -219,8 +219,7 @@ READINGS: tuple[Reading, ...] = (
         "MFTR, a layer",
         "does every link number, acknowledge and retransmit its messages?",
         ("off", "on"),
-        only=(REPAIRED,),
-        kinds=(Kind.REPAIR, Kind.FEATURE),
+        kinds=(Kind.LITERAL, Kind.FEATURE),
     ),
     Reading(
         "custody",
@@ -444,6 +443,11 @@ def require_applicable(protocol: str, readings: Readings, by_messages: bool) -> 
         raise ReadingError(
             f"reading replay={SINCE_TIMESTAMP} applies only to phoenix, not to {protocol};"
             " omit it or use the protocol phoenix"
+        )
+    if readings.acknowledged_links == "on" and protocol == "none":
+        raise ReadingError(
+            "reading acknowledged-links needs messages to repeat, and the protocol none sends only"
+            " heartbeats; omit it or choose another protocol"
         )
     for reading in ALL_READINGS:
         applies = reading.applies_to(protocol, by_messages)

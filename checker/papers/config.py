@@ -218,7 +218,7 @@ def make_config(
     if scenario.overlay is not None:
         scenario = _with_period_limit(scenario, periods, definition, values)
     if repeats and values.acknowledged_links == "off":
-        hint = "add --reading acknowledged-links=on, which mft-pubsub-r has, or remove --repeats"
+        hint = "add --reading acknowledged-links=on, or remove --repeats"
         raise UsageError(f"--repeats needs acknowledged links: {hint}")
     return ScenarioConfig(
         scenario=scenario,

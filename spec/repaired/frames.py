@@ -1,4 +1,4 @@
-"""An optional go-back-N layer that protects our repaired protocol from silent message loss.
+"""An optional go-back-N layer that protects any bundled protocol from silent message loss.
 
 Each message travels in a numbered frame, and is kept until it is acknowledged. Numbers start at 1
 whenever a link comes up, also on client links. When a link goes down, the sender gets its
@@ -15,27 +15,9 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from roamcheck.spec.copying import copied_often, replace
-from roamcheck.spec.declared import EventRecord, IncomingFrameNumber, OutgoingFrameNumber
+from roamcheck.spec.declared import EventRecord
 from roamcheck.spec.messages import Ack, EventId, Frame, Message
-from roamcheck.spec.state import Publisher, Subscriber
-
-
-@copied_often
-@dataclass(frozen=True, slots=True)
-class Line:
-    """The go-back-N state of one end of a link."""
-
-    first: OutgoingFrameNumber = 1  # the number of the oldest unacknowledged frame
-    unacknowledged: tuple[Message, ...] = ()  # oldest first
-    expected: IncomingFrameNumber = 1  # the number of the next frame to accept
-    due: bool = False  # a frame or ACK was lost, so the timer will fire
-
-    def frames(self) -> tuple[Frame, ...]:
-        """Return the unacknowledged frames, oldest first."""
-        return tuple(Frame(self.first + k, m) for k, m in enumerate(self.unacknowledged))
-
-
-FRESH = Line()
+from roamcheck.spec.state import FRESH, Line, Publisher, Subscriber
 
 
 class Receipt(NamedTuple):

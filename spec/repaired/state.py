@@ -25,9 +25,7 @@ from roamcheck.spec.messages import (
     SubscriberId,
     Timestamp,
 )
-from roamcheck.spec.state import Broker, with_entries, with_row, without_row
-
-from .frames import FRESH, Line
+from roamcheck.spec.state import Broker, Line, Lines, with_entries, with_row, without_row
 
 JOINER, HOST = "joiner", "host"
 
@@ -62,7 +60,7 @@ class ArrowBroker(Broker):
     )
     # this broker's role on each link after the BMIG handshake: JOINER if it opened it, else HOST
     greeted: SortedSet[tuple[BrokerId, str]] = ()
-    # this broker's go-back-N state for each link in use, if links are acknowledged
+    # This class keeps `Broker.link_ends` here, since stored traces hash the fields in order.
     lines: SortedSet[tuple[Interface, Line]] = ()
     custody: SortedSet[Kept] = ()  # events sent or queued, and not yet acknowledged
 
@@ -172,15 +170,13 @@ class ArrowBroker(Broker):
 
     # ---- layers ----------------------------------------------------------------------------------
 
-    def line(self, z: Interface) -> Line:
-        """Return this broker's end of the acknowledged link to z."""
-        return dict(self.lines).get(z, FRESH)
+    def all_lines(self) -> Lines:
+        return self.lines
+
+    def with_lines(self, lines: Lines) -> Self:
+        return replace(self, lines=lines)
 
     def unreceived_by(self, other: ArrowBroker) -> tuple[Message, ...]:
         """Return the messages sent to `other` that it has not accepted yet."""
         line = self.line(other.me)
         return line.unacknowledged[other.line(self.me).expected - line.first :]
-
-    def with_line(self, z: Interface, line: Line) -> Self:
-        """Replace this broker's end of the acknowledged link to z."""
-        return replace(self, lines=with_row(self.lines, z, line))

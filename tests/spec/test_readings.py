@@ -555,8 +555,9 @@ def test_alternative_pseudocode_interpretations_behave_differently(name: str) ->
 
 
 def test_every_pseudocode_ambiguity_has_a_test_example() -> None:
-    # the others: test_mftr_layers.py
-    assert list(CASES) == [reading.name for reading in READINGS if not reading.only]
+    # the others: test_mftr_layers.py and test_published_on_acknowledged_links.py
+    general = [reading.name for reading in READINGS if not reading.only]
+    assert [*CASES, "acknowledged-links"] == general
 
 
 # ---- behaviour that no reading changes -----------------------------------------------------------

@@ -40,6 +40,7 @@ reroot: every-changed-hop, joiner-only
 mig-argument: b
 merges: wait, at-once
 losses-left: spent, not-spent
+acknowledged-links: off, on
 """  # • marks the amended value
 
 

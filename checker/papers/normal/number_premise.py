@@ -26,8 +26,7 @@ from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.values.identity import SET, identity
 from roamcheck.spec.declared import Use
 from roamcheck.spec.pubsub import party
-from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Subscriber
+from roamcheck.spec.state import Broker, Subscriber
 
 from .calls import LocalCall, PremiseWarning, React, Reaction
 from .form import subscriber_at, with_all_lines
@@ -255,7 +254,7 @@ class FrameTest(NumberTest):
         return n if type(owner) is str or owner in self.context else number_at((str(owner), 1, n))
 
     def completed(self, own: Any) -> Any:
-        return with_all_lines(own) if isinstance(own, ArrowBroker) else own
+        return with_all_lines(own) if isinstance(own, Broker) else own
 
     def __call__(self, call: LocalCall, expected: Reaction) -> str | None:
         own, event, arguments = call

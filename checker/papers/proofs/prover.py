@@ -346,6 +346,8 @@ def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     # No proof models other ways of matching events or of replaying missed ones.
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
         return "the proof needs the readings matching=every-broker and replay=wanted"
+    if name in PROVABLE and readings.acknowledged_links == "on":
+        return "the proof does not model links with acknowledged-links"
     layers = [
         layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
     ]

@@ -59,6 +59,10 @@ UNCLAIMED = "silent loss is outside the papers' claims"
 UNREPORTED = "control messages are lost too, and their sender is not told"
 REPEATED = "acknowledged links repeat lost events and control messages"
 RETURNED = "a model's `returned` gets detected losses of control messages"
+RESTLESS_COUNTS = (
+    "such a run goes on and counts: an event still under way at its end is not delivered, and its"
+    " messages and duplicates depend on the cut"
+)
 RELIABLE_PUBLISHER = "a publisher's link loses nothing"
 LOSSY_PUBLISHER = "a publisher's link loses events too, as in releases before 0.13.0"
 
@@ -217,7 +221,7 @@ def gain_text(gain: Row) -> str:
 def has_traffic(cell: Row) -> bool:
     """Return whether most runs became quiescent.
 
-    If they did not, their median number of messages only reflects the limit on steps.
+    If they did not, their median number of messages only reflects where their waits were cut short.
     """
     return bool(2 * cell["restless"] < cell["runs"])
 
@@ -382,8 +386,8 @@ def limits(summary: DeliverySummary) -> Iterator[Fact]:
     yield from control_losses(summary)
     yield from rules(summary)
     if restless := sum(cell["restless"] for cell in summary.cells):
-        text = "did not always become quiescent, which inflates messages and duplicated"
-        yield Fact("restless", f"{plural(restless, 'run')} {text}")
+        yield Fact("restless", f"in {plural(restless, 'run')}, a wait for rest was cut short")
+        yield Fact("restless", RESTLESS_COUNTS)
     for cell, *_ in curves(summary):
         if names := ", ".join(cell["unused_functions"]):
             yield Fact("unreached", f"{cell['label']}, {cell['radio']} loss: {names} never ran")

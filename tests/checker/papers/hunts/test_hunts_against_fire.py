@@ -28,6 +28,7 @@ OTHER_MOVES = 25
 WALK_LENGTH = 80
 MISDIRECTING = "tr19-1-l15-wrong-interface"  # it sends to publishers
 LAYERS = [{}, {"acknowledged-links": "on"}, {"custody": "on"}]
+LAYERED_PROTOCOLS = [*product(["mft-pubsub"], LAYERS[:2]), *product([REPAIRED], LAYERS)]
 
 
 class Comparison:
@@ -144,6 +145,21 @@ def test_every_protocol_agrees(protocol, world):
     compare(protocol=protocol, world=world)
 
 
+@pytest.mark.parametrize("world", WORLDS)
+@pytest.mark.parametrize(
+    ("protocol", "reading"),
+    [
+        *((protocol, {}) for protocol in PROTOCOLS),
+        ("phoenix", {"replay": "since-timestamp"}),
+        ("mft-pubsub", {"matching": "first-broker"}),
+    ],
+)
+def test_every_protocol_agrees_on_acknowledged_links(protocol, reading, world):
+    reading = {**reading, "acknowledged-links": "on"}
+    lossy = {"assumptions": {"radio": "silent"}, "repeats": 2}
+    compare(protocol=protocol, world=world, reading=reading, **lossy)
+
+
 @pytest.mark.parametrize("protocol", ["mft-pubsub", REPAIRED])
 def test_a_large_network_agrees(protocol):
     compare(seeds=[0], brokers=range(12, 13), subscribers=range(11, 12), protocol=protocol)
@@ -165,7 +181,7 @@ def test_every_reading_agrees(protocol, name, value):
 @pytest.mark.parametrize(
     ("values", "protocol", "layers"),
     [
-        (values, *Random(str(values)).choice([("mft-pubsub", {}), *product([REPAIRED], LAYERS)]))
+        (values, *Random(str(values)).choice(LAYERED_PROTOCOLS))
         for values in product(*ASSUMPTIONS.values())
     ],
     ids=lambda value: value if isinstance(value, str) else "-".join(value),

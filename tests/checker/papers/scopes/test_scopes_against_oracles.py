@@ -17,10 +17,9 @@ from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT
 from roamcheck.model.interface import Disabled, Footprint, fire
 from roamcheck.model.papers.build import build
 from roamcheck.spec.messages import Ack, Frame
-from roamcheck.spec.repaired.frames import Line
 from roamcheck.spec.repaired.mftr_alg2_events import on_pub_of_publisher
 from roamcheck.spec.rules import Reaction
-from roamcheck.spec.state import Broker, Publisher, Send, Subscriber
+from roamcheck.spec.state import Broker, Line, Publisher, Send, Subscriber
 from support.tables import sample
 
 REPAIR = {"protocol": "mft-pubsub-r"}
@@ -84,6 +83,7 @@ def with_normal_steps(model, form):
         {**REPAIR, "brokers": 2, "concurrent_moves": 1, "kinds": ["link-down", "merge"]},
         {**FRAMES, "brokers": 1, "kinds": ["client-move"]},
         {**FRAMES, "brokers": 1, "kinds": ["subscribe"], "pending": 2, "losses": 2},
+        {**FRAMES, "protocol": "mft-pubsub", "brokers": 1, "kinds": ["client-move"]},
         {"protocol": "phoenix", "brokers": 1, "assumptions": {"client-links": "instant"}},
     ],
 )

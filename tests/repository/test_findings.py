@@ -149,6 +149,17 @@ def test_a_row_of_the_front_page_is_a_row_of_the_appendix_that_the_repair_passes
     assert roamcheck(*command.split()[1:], "--protocol", REPAIRED, cwd=tmp_path).returncode == 0
 
 
+def test_the_second_row_describes_the_moves_that_its_command_prints(tmp_path):
+    assert "A client leaves a broker, which moves away and back" in FRONT_PAGE
+    output = roamcheck(*HEADLINES[1][1].split()[1:], cwd=tmp_path).stdout
+    moves = re.findall(r"(?m)^\W*\d+  (\w+ (?:detaches|migrates) from \w+(?: to \w+)?)", output)
+    assert moves == [
+        "s1 detaches from b3",
+        "b3 migrates from b1 to b2",
+        "b3 migrates from b2 to b1",
+    ]
+
+
 def assert_each_hop_test_fails_its_row(changes):
     far, stale = headline(3), headline(4)
     assert far.fails(changes | {"hop-test": "message"})

@@ -31,7 +31,6 @@ from .transfer import UnboundedProof
 from .unbounded.abstraction import AbstractStep
 from .unbounded.example import SUMMARY, example_run
 from .unbounded.invariant import INVARIANT, name_of
-from .unbounded.theorems import ASSUMPTIONS, BY_HAND, NOT_COVERED
 from .witness import NoWitness, Witness
 
 # The label of each verdict's row, the worst first.
@@ -188,17 +187,20 @@ def unbounded_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
     """Yield what was proved for any number of brokers, and what was only checked."""
     attempts = [(proof, proof.unbounded) for proof in proofs if proof.unbounded is not None]
     if theorems := {p.property: a.theorem for p, a in attempts if a.obstacle is None}:
+        _, first = attempts[0]  # the proofs of one command share their readings
+        limits = first.limits
+        losses = ", and of losses on acknowledged links" if first.is_layered else ""
         yield Fact(
             "covers",
             f"an abstract {REPAIRED}, from the first SUB to the last delivery, for any number of"
-            " brokers, links, moves and messages in flight",
+            f" brokers, links, moves and messages in flight{losses}",
         )
-        yield Fact("by hand", f"not checked by Z3: {', '.join(BY_HAND)}")
-        yield Fact("excludes", ", ".join(NOT_COVERED))
+        yield Fact("by hand", f"not checked by Z3: {', '.join(limits.by_hand)}")
+        yield Fact("excludes", ", ".join(limits.not_covered))
         # Always show the statements of the theorems, since several name their exceptions.
         yield from (Fact("theorems", f"{n}: {each.statement}") for n, each in theorems.items())
-        yield Fact("assumes", titled("for the theorems", ASSUMPTIONS))
-        steps = plural(len(example_run()), "step")
+        yield Fact("assumes", titled("for the theorems", limits.assumptions))
+        steps = plural(len(example_run(first.is_layered)), "step")
         yield detail("example", f"the assumptions can be satisfied: in a run of {steps}, {SUMMARY}")
     if compared := {p.protocol: a for p, a in attempts if a.refinement.passed}:
         yield Fact("checked", "not proved: that the Python handlers follow the abstract protocol")
@@ -206,14 +208,16 @@ def unbounded_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
         owner = f"{name}: " if len(compared) > 1 else ""
         yield Fact("checked", f"{owner}in {attempt.refinement.summary()}")
         if attempt.single_steps.passed:
-            yield Fact("checked", f"{owner}in single steps of a broker, for all sequence numbers")
+            parts = "a broker and of a link" if attempt.link_steps.passed else "a broker"
+            yield Fact("checked", f"{owner}in single steps of {parts}, for all sequence numbers")
             yield detail("steps", f"{owner}{attempt.single_steps.summary()}")
 
 
 def format_departures(proofs: Sequence[Proof]) -> Iterator[str]:
     """Yield lines that show where the handlers differ from their abstract model, or never stop."""
     attempts = [(proof, proof.unbounded) for proof in proofs if proof.unbounded is not None]
-    wrong = {p.protocol: a.single_steps.mismatch for p, a in attempts if a.single_steps.mismatch}
+    checks = [(p, check) for p, a in attempts for check in (a.link_steps, a.single_steps)]
+    wrong = {p.protocol: check.mismatch for p, check in checks if check.mismatch}
     for protocol, step in wrong.items():
         yield ""
         yield f"{protocol} departs from the abstract protocol in a step that may be unreachable:"
@@ -267,11 +271,12 @@ def _unbounded_record(proof: UnboundedProof) -> dict[str, Any]:
         "proved": proof.obstacle is None,
         "why": proof.obstacle,
         "statement": proof.theorem.statement,
-        "assumptions": list(ASSUMPTIONS),
-        "example_run": [str(AbstractStep(*action)) for action in example_run()],
+        "assumptions": list(proof.limits.assumptions),
+        "example_run": [str(AbstractStep(*action)) for action in example_run(proof.is_layered)],
         "obligations": proof.obligations,
         "refinement": proof.refinement.to_json(),
         "single_steps": proof.single_steps.to_json(),
+        **({"link_steps": proof.link_steps.to_json()} if proof.is_layered else {}),
     }
 
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from functools import partial
 
 from roamcheck.checker.papers.coverage.substitution import assignment_problem
@@ -131,7 +131,7 @@ class Prover:
         if self.variant is not None or is_mutated or assignment_problem():
             return True
         if protocol == REPAIRED:  # its simplified model does not vary with the readings
-            return readings not in NAMED_SETS.values()
+            return replace(readings, acknowledged_links="off") not in NAMED_SETS.values()
         # The other protocols' proofs work with any readings, with one exception. The heartbeat
         # proof assumes that leaders are ranked by name, not by age.
         return protocol == OVERLAY and readings.priority != "name"
@@ -179,7 +179,8 @@ class Prover:
             )
             if obstacle is None:
                 started = time.monotonic()
-                if name in PROVABLE:
+                # The induction of `arrow` on the handlers knows no frames, unlike its theorem.
+                if name in PROVABLE and not (name == ARROW and transfer.is_layered):
                     self._prove_property(proof, definition, readings)
                 if name in THEOREMS and not proof.counterexamples:
                     record_unbounded(proof, transfer.prove(name))
@@ -340,19 +341,16 @@ def why_not_applicable(name: str, protocol: Protocol) -> str | None:
 def why_readings_unsupported(name: str, readings: Readings) -> str | None:
     """Return why the proof of property `name` does not cover `readings`, or None if it does.
 
-    `readings` also holds protocol options. The proofs of `mft-pubsub-r` do not model the options
-    against message loss, `acknowledged_links` and `custody`.
+    `readings` also holds protocol options. The theorems of `mft-pubsub-r` cover
+    `acknowledged_links`, but not `custody`. The inductions on the handlers cover neither.
     """
     # No proof models other ways of matching events or of replaying missed ones.
     if (readings.matching, readings.replay) != ("every-broker", "wanted"):
         return "the proof needs the readings matching=every-broker and replay=wanted"
-    if name in PROVABLE and readings.acknowledged_links == "on":
+    if name in THEOREMS and readings.custody == "on":
+        return "the proof does not model links with custody"
+    if name not in THEOREMS and readings.acknowledged_links == "on":
         return "the proof does not model links with acknowledged-links"
-    layers = [
-        layer for layer in ("acknowledged_links", "custody") if getattr(readings, layer) == "on"
-    ]
-    if name in THEOREMS and layers:
-        return f"the proof does not model links with {', '.join(layers).replace('_', '-')}"
     return None if name in PROVABLE else why_outside_assumptions(readings)
 
 

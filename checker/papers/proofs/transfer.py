@@ -4,6 +4,9 @@ The theorems of `unbounded/` are about that model, the abstract protocol. The ha
 with it twice: in small scenarios, and in single steps for all sequence numbers. These comparisons
 are accepted as evidence for the bundled handlers, from which the model was derived. They are not
 enough for modified handlers: a queue that keeps only five events would pass both comparisons.
+
+On acknowledged links, the theorems also need the lemma that a lossy link acts as a queue. The real
+link layer is compared with that lemma's steps, for all frame numbers.
 """
 
 from __future__ import annotations
@@ -17,11 +20,13 @@ from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.nodes.violation import Violation
 from roamcheck.spec.readings import REPAIRED, Readings
 
+from .unbounded.link_check import check_links
+from .unbounded.lossy_link import lossy_link
 from .unbounded.obligations import discharge
 from .unbounded.refinement_check import Refinement, check_refinement
 from .unbounded.scenarios import why_too_faulty
-from .unbounded.step_check import StepCheck, check_steps
-from .unbounded.theorems import THEOREMS, Lemma, Theorem, induction
+from .unbounded.step_check import StepCheck, check_steps, single_step_layout
+from .unbounded.theorems import RELIABLE, THEOREMS, UNDER_LOSS, Lemma, Limits, Theorem, induction
 from .witness import NoWitness, Witness, find_witnesses
 
 ONLY_CHECKED = "no proof covers changed handlers; only checked"
@@ -37,11 +42,17 @@ class UnboundedProof:
     """The attempt to prove one property for any number of brokers."""
 
     theorem: Theorem
+    is_layered: bool = False  # whether links are acknowledged, so that the radio may lose frames
     refinement: Refinement = field(default_factory=Refinement)
     single_steps: StepCheck = field(default_factory=StepCheck)
+    link_steps: StepCheck = field(default_factory=StepCheck)  # only if `is_layered`
     obligations: int = 0  # the claims that Z3 has proved, including those of the invariant
     obstacle: str | None = "not started"  # why the theorem may not be reported
     reached: Witness | NoWitness | None = None  # None if no violation was looked for
+
+    @property
+    def limits(self) -> Limits:
+        return UNDER_LOSS if self.is_layered else RELIABLE
 
 
 def why_outside_assumptions(readings: Readings) -> str | None:
@@ -64,8 +75,12 @@ class Transfer:
     observe: Callable[[str], None]
     is_changed: bool  # whether the handlers differ from those that the theorems are about
 
+    @property
+    def is_layered(self) -> bool:
+        return self.readings.acknowledged_links == "on"
+
     def prove(self, name: str) -> UnboundedProof:
-        proof = UnboundedProof(THEOREMS[name])
+        proof = UnboundedProof(THEOREMS[name], self.is_layered)
         proof.obstacle = why_outside_assumptions(self.readings)
         if proof.obstacle is not None:
             return proof
@@ -75,6 +90,9 @@ class Transfer:
             proof.reached = self.find_violation(name)
             if proof.obstacle is None and isinstance(proof.reached, Witness):
                 proof.obstacle = "the handlers violate the property"
+            if proof.obstacle is None and self.is_layered:
+                steps = proof.link_steps = self.link_steps
+                proof.obstacle = DEPARTS if steps.mismatch else steps.unfinished
             if proof.obstacle is None:
                 steps = proof.single_steps = self.single_steps
                 proof.obstacle = DEPARTS if steps.mismatch else steps.unfinished
@@ -82,7 +100,9 @@ class Transfer:
                     checked = f"{ONLY_CHECKED} with {self.refinement.sizes()}"
                     proof.obstacle = "; ".join(filter(None, (checked, steps.unfinished)))
             if proof.obstacle is None:
-                lemmas = (induction, *proof.theorem.lemmas)
+                lemmas = [induction, *proof.theorem.lemmas]
+                if self.is_layered:
+                    lemmas.append(lossy_link)
                 proof.obligations = sum(map(self.prove_lemma, lemmas))
         except Undecided as error:
             proof.obstacle = proof.obstacle or str(error)
@@ -105,6 +125,12 @@ class Transfer:
             self.readings, self.variant, self.mutant, deadline=self.deadline, observe=self.observe
         )
 
+    @cached_property
+    def link_steps(self) -> StepCheck:
+        self.observe("comparing the link layer for all frame numbers")
+        layout = single_step_layout(self.readings, self.variant, self.mutant)
+        return check_links(layout, self.deadline)
+
     def why_not_transferable(self, theorem: Theorem) -> str | None:
         if self.refinement.mismatch is not None:
             return DEPARTS
@@ -126,8 +152,11 @@ class Transfer:
             return self.witnesses[name] if self.is_changed else None
         elif mismatch.kind not in (name, "exception"):
             return self.witnesses[name]
+        if self.is_layered and mismatch.radio == "reliable":  # that run lacked the layer
+            return self.witnesses[name]
         violation = Violation(mismatch.problem, ())
-        return Witness(mismatch.scenario, "reliable", len(mismatch.path), violation, mismatch.world)
+        length = len(mismatch.path)
+        return Witness(mismatch.scenario, mismatch.radio, length, violation, mismatch.world)
 
     @cached_property
     def witnesses(self) -> Mapping[str, Witness | NoWitness]:

@@ -143,7 +143,8 @@ def prove(
 
     For mft-pubsub-r, arrow, no-duplicate, delivered, the convergence of filters and routes, and
     termination are proved for any number of brokers. That proof is about an abstract protocol, with
-    which the handlers are compared in small scenarios and in single steps.
+    which the handlers are compared in small scenarios and in single steps. With --reading
+    acknowledged-links=on, it also covers any number of lost messages.
 
     If a transition does not preserve an invariant, it is printed, and the bundled scenarios are
     searched for a reachable violation. With --filters, a scenario's filters are compared instead.
@@ -338,6 +339,8 @@ def next_commands(
     if witness is not None and is_checkable and witness.scenario in bundled_scenarios():
         # `witness.world` may list overrides after a comma. The scenario already sets those.
         flags += ["--world", witness.world.partition(",")[0], "--property", proof.property]
+        if witness.radio != "reliable":
+            flags += ["--radio", witness.radio]
         page = [] if proof.mutant else ["--open"]  # a mutant's trace is not saved
         yield Command.of("check", witness.scenario, *flags, "--first", *page)
     elif witness is None and seconds >= options["timeout"]:

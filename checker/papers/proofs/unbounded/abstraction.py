@@ -2,7 +2,9 @@
 
 The abstract protocol has one subscriber, one filter and one event. So a real scenario has one
 `View` for each such triple. Each node and channel contributes some `Fact`s, which add up to the
-abstract state.
+abstract state. On an acknowledged link, the channel holds the messages that the sender keeps and
+the receiver has yet to accept (`lossy_link.py`). The frames on the air add nothing, so losing or
+repeating one is no abstract step.
 
 The abstract steps for a real step are chosen from its action, its message and its changes to the
 links, and from the state of a subscriber that is about to act. The handler's result plays no part.
@@ -44,6 +46,12 @@ from .state import (
     names,
 )
 
+# Two kinds of `Fact` are no variables, and describe an acknowledged link by (sender, receiver).
+KEPT = "kept"  # an unacknowledged frame, as its number and the facts of its message
+EXPECTED = "expected"  # the number of the next frame that the receiver accepts
+# The most copies of one event that a broker may get back when an acknowledged link fails. The proof
+# allows any number; a scenario with more would be reported as a mismatch.
+MAX_COPIES = 4
 # The variables that count copies of the event.
 COPIES = frozenset({"pubs", "queued", "returned", "last_hop", "received"})
 # The variables that a link's failure resets. A real sender keeps them until it notices the failure.
@@ -54,6 +62,7 @@ LOST_WITH_LINK = frozenset(
 HISTORY = {name for name, declared in VARIABLES.items() if declared["ghost"]} - {"must", "gone"}
 # A description of each compared variable for users. {0}, {1} and so on are its keys.
 MEANINGS = {
+    "is_layered": "links are acknowledged",
     "wants": "{s} wants {f}",
     "asked": "{s} has asked for {f} at some time",
     "sent": "sequence number of {s}",
@@ -87,6 +96,7 @@ MEANINGS = {
     "returned": "copies of {e} for {s} that are due back to {0}",
     "last_hop": "copies of {e} from {0} to {s}",
     "received": "copies of {e} that {s} has received",
+    "is_recorded": "{s} will discard further copies of {e}",
     "must": "since a rest, {0} must know that {s} wants {f}",
     "gone": "since a rest, no broker may have {f} for {s}",
 }
@@ -142,9 +152,26 @@ def may(step: Step, *arguments: object) -> AbstractStep:
     return AbstractStep(step, arguments, is_optional=True)
 
 
+def unwrap_frames(facts: Sequence[Fact]) -> Iterator[Fact]:
+    """Yield the facts, with those of an acknowledged link replaced by its channel's.
+
+    The channel holds the frames that the receiver has yet to accept. Once the link has failed, it
+    holds all frames that the sender keeps, since the sender will get them all back.
+    """
+    failed = {key for variable, key, _ in facts if variable == "half_open"}
+    expected = {key: n for variable, key, n in facts if variable == EXPECTED and key not in failed}
+    for fact in facts:
+        if fact.variable == KEPT:
+            number, contents = fact.value
+            if number >= expected.get(fact.key, 1):
+                yield from contents
+        elif fact.variable != EXPECTED:
+            yield fact
+
+
 def abstract_state(brokers: Sequence[Node], facts: Iterable[Fact]) -> State:
     """Add up the facts of all slots, without the messages that can no longer arrive."""
-    facts = list(facts)
+    facts = list(unwrap_frames(list(facts)))
     failed = {key for variable, key, _ in facts if variable == "half_open"}
     attached: Counter[Node] = Counter()
     for variable, key, value in facts:
@@ -230,7 +257,24 @@ class View:
                 found = [Fact("deserted", i), Fact("at", i, -1)]
             case ("back", i, z):
                 found = [Fact("returned", i, self.copies(z, value))]
-        return tuple(fact for fact in found if fact.value != VARIABLES[fact.variable]["default"])
+        shown = [fact for fact in found if fact.value != VARIABLES[fact.variable]["default"]]
+        if self.layout.framed and slot in (self.subscriber, *brokers):
+            shown += self.layer_facts(value)
+        return tuple(shown)
+
+    def layer_facts(self, node: Any) -> Iterator[Fact]:
+        """Yield what acknowledged links add to the facts of a broker or the subscriber."""
+        if node.me == self.subscriber:
+            yield Fact("is_layered", None, True)
+            yield Fact("is_recorded", None, self.event in node.has)
+            lines = [(node.broker, node.line)] if node.attached else []
+        else:
+            lines = node.lines
+        for peer, line in lines:
+            yield Fact(EXPECTED, (peer, node.me), line.expected)
+            for number, message in enumerate(line.unacknowledged, line.first):
+                if contents := self.facts((node.me, peer), [message]):
+                    yield Fact(KEPT, (node.me, peer), (number, contents))
 
     def subscriber_facts(self, client: Subscriber) -> Iterator[Fact]:
         if client.broker is not None:  # before it first attaches, its filters concern no one
@@ -329,13 +373,17 @@ class View:
         # Depending on the scenario's settings, either end may notice the failure and take back its
         # events in this same step. So those abstract steps are optional.
         for u, v in failed:
-            calls += [may(routing_steps.notice_failure, *end) for end in ((u, v), (v, u))]
+            for end in (u, v), (v, u):
+                calls += self.doubts(routing_steps.doubt_link, *end)
+                calls.append(may(routing_steps.notice_failure, *end))
         if client is not None and client.me == self.subscriber:
             calls += self.subscriber_calls(step.action, arguments, client)
         else:
             calls += self.action_calls(step.action, arguments, message)
         if failed or step.action in ("detach", "crash", "notice"):
-            calls += [may(routing_steps.take_back, i) for i in self.layout.broker]
+            copies = MAX_COPIES if self.layout.framed else 1
+            for i in self.layout.broker:
+                calls += [may(routing_steps.take_back, i)] * copies
         for u, v in after.links:
             if not before.is_up(u, v):
                 # A move names its joiner, since the host may still remember it as its parent.
@@ -343,10 +391,26 @@ class View:
                 calls.append(must(link_steps.open_link, joiner, v if joiner == u else u))
         return tuple(calls)
 
+    def doubts(self, step: Step, *arguments: Node) -> list[AbstractStep]:
+        """Return the steps that add the copies which arrived, unacknowledged, on a failing link."""
+        return [may(step, *arguments)] * MAX_COPIES if self.layout.framed else []
+
+    def departure(self, *broker: Node) -> list[AbstractStep]:
+        """Return the steps in which the subscriber loses its link to a broker, if it has that link.
+
+        A scenario has no late requests. Depending on its settings, the broker notices at once.
+        """
+        return [
+            may(subscriber_steps.detach, *broker),
+            may(routing_steps.lose_late, *broker),
+            *self.doubts(routing_steps.doubt_last_hop, *broker),
+            may(routing_steps.notice_departure, *broker),
+        ]
+
     def start_calls(self) -> Calls:
         """Return the steps from the abstract initial state to the scenario's first state."""
         overlay, scenario = self.layout.initial_overlay, self.layout.scenario
-        calls = []
+        calls = [must(routing_steps.add_layer)] if self.layout.framed else []
         for u, v in overlay.links:
             ends = (u, v) if overlay.parent(u) == v else (v, u)
             calls += [must(link_steps.open_link, *ends), must(link_steps.receive_bmig, *ends)]
@@ -384,7 +448,7 @@ class View:
                 kinds = [SUB if f == self.filter else OMITS for f in client.wants]
                 return calls + [must(steps.send_first, k) for k in kinds]
             case "detach":
-                return departure()
+                return self.departure()
             case "subscribe" | "unsubscribe" if client.broker is not None:
                 is_about_f = arguments["filter"] == self.filter
                 wants = action == "subscribe"
@@ -406,7 +470,7 @@ class View:
                 copies = self.copies(arguments["from"], [message])
                 return [must(routing_steps.take_back, arguments["to"])] * copies
             case "crash":
-                return departure(arguments["broker"])
+                return self.departure(arguments["broker"])
             case "notice" if "broker" in arguments and arguments["to"] == self.subscriber:
                 return [must(routing_steps.notice_departure, arguments["broker"])]
             case "notice" if "broker" in arguments and arguments["to"] in self.layout.broker:
@@ -531,15 +595,6 @@ class View:
         if isinstance(VARIABLES[variable]["default"], bool) and value in (False, True):
             return "true" if value else "false"
         return {LOST: "lost", SUBSCRIBER: self.subscriber}.get(str(value), str(value))
-
-
-def departure(*broker: Node) -> list[AbstractStep]:
-    """Return the steps in which the subscriber loses its link to a broker, if it has that link.
-
-    A scenario has no late requests. Depending on its settings, the broker notices at once.
-    """
-    steps = subscriber_steps.detach, routing_steps.lose_late, routing_steps.notice_departure
-    return [may(step, *broker) for step in steps]
 
 
 def entries(state: State, variable: str) -> Table[tuple[Any, ...], object]:

@@ -12,13 +12,21 @@ from collections.abc import Iterable, Iterator
 from . import subscriber_steps as subscriber
 from .invariant import broken_conjuncts
 from .link_steps import fail_link, open_link
-from .protocol import STEPS, Action, is_gone, is_quiescent, must_know, pending
-from .routing_steps import lose_late, publish, publish_match_of_f
+from .protocol import LAYER_STEPS, STEPS, Action, is_gone, is_quiescent, must_know, pending
+from .routing_steps import (
+    add_layer,
+    doubt_last_hop,
+    doubt_link,
+    lose_late,
+    publish,
+    publish_match_of_f,
+)
 from .state import SUB, State
 
 BROKERS = ("b1", "b2", "b3")
 SETTLE = None  # in a script: take steps other than moves, until none is enabled
-SCRIPT: tuple[Action | None, ...] = (
+LAYERED_SCRIPT: tuple[Action | None, ...] = (
+    (add_layer, ()),
     (subscriber.attach_first, ("b1",)),
     (subscriber.send_first, (SUB,)),
     (open_link, ("b2", "b1")),
@@ -28,10 +36,12 @@ SCRIPT: tuple[Action | None, ...] = (
     (must_know, ("b3",)),
     (publish_match_of_f, ("b3",)),
     (fail_link, ("b3", "b2")),
+    (doubt_link, ("b3", "b2")),
     (subscriber.change_another, ()),
     (subscriber.change_another, ()),
     (subscriber.omit_list, ()),
     (subscriber.detach, ("b1",)),
+    (doubt_last_hop, ("b1",)),
     (subscriber.attach, ("b2",)),
     SETTLE,
     # The subscriber drops f, and b3 learns that at a merge.
@@ -45,6 +55,7 @@ SCRIPT: tuple[Action | None, ...] = (
     SETTLE,
     (is_gone, ()),
 )
+SCRIPT = tuple(entry for entry in LAYERED_SCRIPT if not entry or entry[0] not in LAYER_STEPS)
 SUMMARY = "an owed event arrives once, across two moves, a partition and late requests"
 
 
@@ -58,14 +69,15 @@ def play(state: State, script: Iterable[Action | None]) -> Iterator[Action]:
             yield step, arguments
 
 
-def example_run() -> list[Action]:
+def example_run(is_layered: bool = False) -> list[Action]:
     """Execute the run from three brokers without links, and return its steps."""
     state = State(BROKERS)
     actions = []
-    for action in play(state, SCRIPT):
+    for action in play(state, LAYERED_SCRIPT if is_layered else SCRIPT):
         assert not broken_conjuncts(state)
         actions.append(action)
     assert is_quiescent(state)
     assert (state.owed, state.received) == (True, 1)
-    assert {publish, *(step for step, _ in actions)} == set(STEPS)  # `publish_match_of_f` calls it
+    taken = {publish, *(step for step, _ in actions)}  # `publish_match_of_f` calls `publish`
+    assert set(STEPS) - taken == set(() if is_layered else LAYER_STEPS)
     return actions

@@ -73,6 +73,8 @@ STEPS = (
     must_know,
     is_gone,
 )
+# The steps that only a run on acknowledged links takes.
+LAYER_STEPS = (routing_steps.add_layer, routing_steps.doubt_link, routing_steps.doubt_last_hop)
 
 
 def pending(s: State) -> Iterator[Action]:

@@ -12,6 +12,9 @@ Termination carries over under two more conditions. A node's step maps to no abs
 could raise the measure (`lowers_measure`). And the steps that map to no abstract step, such as
 heartbeats or a variant's own messages, cannot repeat forever.
 
+On acknowledged links, losing or repeating a frame must map to no abstract step. That these steps
+do not hold a message up forever is the lemma of `lossy_link.py`.
+
 This is a search, not a proof.
 """
 
@@ -39,17 +42,20 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
+from roamcheck.model.interface import Step as RealStep
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.spec.messages import Frame
+from roamcheck.spec.pubsub import party
 from roamcheck.spec.readings import PRINTED, Readings
 
 from .abstraction import Calls, Fact, View, abstract_state
 from .filter_steps import receive_late
-from .protocol import STEPS
-from .routing_steps import publish, publish_match_of_f
-from .scenarios import all_scenarios, configurations, quick_scenarios, why_skipped
-from .state import Node, State
+from .protocol import LAYER_STEPS, STEPS
+from .routing_steps import add_layer, publish, publish_match_of_f
+from .scenarios import all_scenarios, configurations, lossy_scenarios, quick_scenarios, why_skipped
+from .state import Node, State, Step
 from .subscriber_steps import change_another, omit_list, receive_filters
 
 # The real properties that correspond to the theorems. well-formed is added, since it checks that
@@ -66,7 +72,8 @@ PROPERTIES = (
 TERMINATION = "eventual-quiescence"
 MAX_STATES = 500_000  # per search; a variant may have infinitely many
 # Only the server's client omits lists, and only the server reads a connection that was left.
-UNREACHABLE = (omit_list, receive_late)
+# `add_layer` precedes a scenario's first state.
+UNREACHABLE = (omit_list, receive_late, add_layer)
 
 
 @dataclass(frozen=True)
@@ -80,6 +87,7 @@ class Mismatch:
     kind: str  # "initial state", "step", "quiescence", "exception", or the name of a property
     problem: str
     differences: Sequence[str] = ()
+    radio: str = "reliable"
 
     def lines(self) -> list[str]:
         return [
@@ -95,6 +103,7 @@ class Refinement:
     """The result of the comparison. States and transitions are summed over all searches."""
 
     scenarios: int = 0
+    lossy: int = 0  # how many of them ran on acknowledged links, under loss
     # The largest numbers of brokers, subscribers and events in any scenario.
     brokers: int = 0
     subscribers: int = 0
@@ -119,9 +128,10 @@ class Refinement:
         )
 
     def summary(self) -> str:
+        lossy = f" ({self.lossy} with a loss)" if self.lossy else ""
         return (
             f"{plural(self.transitions, 'transition')} and {plural(self.states, 'state')} of"
-            f" {plural(self.scenarios, 'scenario')} with {self.sizes()}"
+            f" {plural(self.scenarios, 'scenario')}{lossy} with {self.sizes()}"
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -217,6 +227,7 @@ class RefinementSearch(MemoizedSearch):
         super().__init__(model, MAX_STATES, max_depth=None, first=False)
         self.system = system
         self.overlay = layout.overlay
+        self.scenario_layout = layout
         self.abstract = graph
         events: list[Any] = [event.name for event in layout.scenario.events] or [None]
         filters: list[Any] = [name for name, _ in layout.scenario.filters] or [None]
@@ -272,6 +283,9 @@ class RefinementSearch(MemoizedSearch):
         step = self.model.steps[index]
         takes = step.footprint.takes
         channel = None if takes is None else before[takes]
+        values: list[Any] = self.values
+        if channel is not None and self.is_discarded(step, values[channel][0], before):
+            channel = None
         actor = self.actors[index]
         key = (
             index,
@@ -281,8 +295,9 @@ class RefinementSearch(MemoizedSearch):
             after[self.overlay],
         )
         if key not in self.sequences:
-            values: list[Any] = self.values
             message = None if channel is None else values[channel][0]
+            if isinstance(message, Frame):
+                message = message.message
             overlays = values[before[self.overlay]], values[after[self.overlay]]
             client = None if actor is None else values[before[actor]]
             # Termination is proved only once the links stop changing, and a heartbeat is a node's
@@ -293,6 +308,16 @@ class RefinementSearch(MemoizedSearch):
                 for view in self.views
             )
         return self.sequences[key]
+
+    def is_discarded(self, step: RealStep, message: object, before: Row) -> bool:
+        """Return whether the step takes a frame that must not reach the protocol's handlers."""
+        if not isinstance(message, Frame):
+            return False
+        if step.action != "deliver":
+            return True
+        ends, layout = dict(step.arguments), self.scenario_layout
+        receiver: Any = self.values[before[layout.slot[ends["to"]]]]
+        return message.number != party(receiver, layout.family).line(ends["from"]).expected
 
     def check_initial_state(self) -> None:
         for view, image in zip(self.views, self.images[0], strict=True):
@@ -341,10 +366,11 @@ class RefinementSearch(MemoizedSearch):
         trace = build_trace(system, self.model, Execution(tuple(steps)), engine="memoized")
         path = [system.presenter.headline(step) for step in trace.steps]
         world = system.config.assume.world_text()
+        radio = system.config.assume.radio
         scenario = system.config.scenario
         links = [f"{u}–{v}" for u, v in scenario.links]
         start = ", ".join([*links, *(f"{s.name} at {s.at}" for s in scenario.subscribers if s.at)])
-        return Mismatch(system.name, world, start, path, kind, problem, differences)
+        return Mismatch(system.name, world, start, path, kind, problem, differences, radio)
 
 
 @dataclass
@@ -365,6 +391,7 @@ class RefinementCheck:
                 result.skipped[reason] += 1
                 continue
             result.scenarios += 1
+            result.lossy += configs[0].assume.radio != "reliable"
             scenario = configs[0].scenario
             result.brokers = max(result.brokers, len(scenario.brokers))
             result.subscribers = max(result.subscribers, len(scenario.subscribers))
@@ -376,6 +403,13 @@ class RefinementCheck:
                 result.mismatch = system.builder().with_layout(partial(self.search, system))
                 if result.mismatch is not None:
                     return
+
+    def require_steps(self, steps: Iterable[Step], before: Counter[str], where: str) -> None:
+        """Raise Undecided unless each step was taken since `exercised` had the counts `before`."""
+        taken = self.result.exercised - before
+        unused = [step.name for step in steps if step.name not in taken and step not in UNREACHABLE]
+        if unused and self.result.mismatch is None:
+            raise Undecided(f"no {where} takes these abstract steps: {', '.join(unused)}")
 
     def search(self, system: ScenarioSystem, model: Model, layout: Any) -> Mismatch | None:
         brokers = tuple(layout.broker)
@@ -430,24 +464,30 @@ def check_refinement(
 ) -> Refinement:
     """Compare the handlers of `mft-pubsub-r`, a variant or a mutant with the abstract protocol.
 
-    It searches the quick scenarios, all of them if `full`, or else the given `scenarios`.
+    It searches the quick scenarios, all of them if `full`, or else the given `scenarios`. These
+    run on reliable links. If `readings` has acknowledged links, a few also run under loss.
     `deadline` is a `time.monotonic()` value. Raises KeyboardInterrupt, and RoamcheckError for a
     variant that its guards refuse.
     """
     check = RefinementCheck(mutant, deadline, observe)
     result = check.result
-    if "on" in (readings.acknowledged_links, readings.custody):
-        result.unfinished = "the abstract protocol has no acknowledged links and no custody"
+    if readings.custody == "on":
+        result.unfinished = "the abstract protocol has no custody"
         return result
+    plain = replace(readings, acknowledged_links="off")
+    lossy: Iterable[Scenario]
     if scenarios is None:
-        scenarios = all_scenarios() if full else quick_scenarios()
+        scenarios, lossy = all_scenarios() if full else quick_scenarios(), lossy_scenarios()
+    else:
+        scenarios = lossy = list(scenarios)
     try:
-        check.run([*configurations(scenario, readings, variant)] for scenario in scenarios)
+        check.run([*configurations(scenario, plain, variant)] for scenario in scenarios)
+        before = result.exercised.copy()
+        if readings != plain and result.mismatch is None:
+            check.run([*configurations(scenario, readings, variant)] for scenario in lossy)
+            check.require_steps(STEPS, before, "scenario with a loss")
+        check.require_steps([s for s in STEPS if s not in LAYER_STEPS], Counter(), "scenario")
+        result.unfinished = None
     except Undecided as error:
         result.unfinished = str(error)
-        return result
-    result.unfinished = None
-    unused = [s.name for s in STEPS if s.name not in result.exercised and s not in UNREACHABLE]
-    if unused and result.mismatch is None:
-        result.unfinished = f"no scenario takes these abstract steps: {', '.join(unused)}"
     return result

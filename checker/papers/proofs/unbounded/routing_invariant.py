@@ -159,7 +159,9 @@ def copies_are_counted(s: State) -> bool:
 
 
 def at_most_one_copy(s: State) -> bool:
-    """A second copy anywhere could become a duplicate."""
+    """A second copy anywhere could become a duplicate, unless the subscriber discards it."""
+    if s.is_layered and s.is_published:
+        return s.received <= 1
     # First-order logic cannot sum over all brokers, so compare the copies' locations in pairs.
     limit = 1 if s.is_published else 0
     return (
@@ -169,6 +171,11 @@ def at_most_one_copy(s: State) -> bool:
             lambda x, y, u, v: s.pubs[x, y] == 0 or s.pubs[u, v] == 0 or (x == u and y == v)
         )
     )
+
+
+def received_event_is_recorded(s: State) -> bool:
+    """On acknowledged links, the subscriber must discard every copy but the first."""
+    return s.is_recorded == (s.is_layered and s.received > 0)
 
 
 def at_least_one_copy(s: State) -> bool:
@@ -209,5 +216,5 @@ HOMES = (
     attachment_has_newest_number,
     homes_have_distinct_numbers,
 )
-COPIES = (copies_are_counted, at_most_one_copy, at_least_one_copy)
+COPIES = (copies_are_counted, at_most_one_copy, received_event_is_recorded, at_least_one_copy)
 EVENT = (copies_travel_on_links, queued_only_without_route, owed_event_is_matched)

@@ -133,4 +133,30 @@ def take_back(s: State, i: Node) -> None:  # l.31
 @when(lambda s, i: s.last_hop[i] > 0 and s.at == i)
 def deliver(s: State, i: Node) -> None:
     s.last_hop[i] -= 1
-    s.received += 1
+    if not s.is_recorded:
+        s.received += 1
+    s.is_recorded = s.is_layered
+
+
+# ---- acknowledged links --------------------------------------------------------------------------
+
+
+@when(lambda s: not s.is_published, is_move=True)
+def add_layer(s: State) -> None:
+    """Choose acknowledged links. A real run does so before its first state, or never."""
+    s.is_layered = True
+
+
+@when(lambda s, i, z: s.is_layered and s.is_published and s.half_open[i, z], is_move=True)
+def doubt_link(s: State, i: Node, z: Node) -> None:
+    """Count a copy as undelivered, since the link failed before its acknowledgement arrived.
+
+    This is part of the failure, which is a move. So it stops when the moves stop.
+    """
+    s.pubs[i, z] += 1
+
+
+@when(lambda s, i: s.is_layered and s.is_published and s.deserted[i], is_move=True)
+def doubt_last_hop(s: State, i: Node) -> None:
+    """Count a copy as undelivered, since the subscriber left before its acknowledgement arrived."""
+    s.last_hop[i] += 1

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from importlib import resources
+from typing import Any
 
 from roamcheck.checker.papers.config import ScenarioConfig, make_config
 from roamcheck.checker.papers.enumeration import space
@@ -23,6 +24,7 @@ QUICK = (
     "client-there-and-back-instant",
     "hunt-there-and-back",
     "two-way-chat",
+    "overlap-queue",  # an event matches two filters of one subscriber
     # Moves of brokers
     "broker-migration-publish",
     "broker-moves-under-shared-filter",
@@ -57,6 +59,30 @@ QUICK = (
     "merge-brings-empty-filters",
     "subscriber-follows-moved-broker",
 )
+OWN = (
+    "first-subs-race",
+    "flapping-link",
+    "lifetime",
+    "many-filters",
+    "overlaps",
+    "stale-filters",
+    "tour",
+    "two-copies",
+)
+# These also run on acknowledged links, with a radio that loses one frame or acknowledgement.
+# Together they must take every abstract step.
+LOSSY = (
+    "client-there-and-back",
+    "client-there-and-back-instant",
+    "overlap-queue",
+    "link-lost-and-found",
+    "client-to-fresh-partition",
+    "empty-handed-move",
+    "gives-up-while-away",
+    "merge-brings-empty-filters",
+    "lifetime",
+    "two-copies",
+)
 # These scenarios are benchmarks, and only repeat the moves of peers-b with more clients.
 TOO_LARGE = ("peers-c", "peers-d", "peers-e", "peers-f")
 ENUMERATED = space.EnumerationBounds(
@@ -72,7 +98,7 @@ ENUMERATED = space.EnumerationBounds(
 
 def own_scenarios() -> Iterator[Scenario]:
     """Yield the scenarios that lie beside this module."""
-    for name in ("first-subs-race", "flapping-link", "many-filters", "stale-filters", "tour"):
+    for name in OWN:
         text = (resources.files(__package__) / f"{name}.toml").read_text(encoding="utf-8")
         yield parse_scenario(text, where=f"{name}.toml")
 
@@ -81,6 +107,11 @@ def quick_scenarios() -> Iterator[Scenario]:
     """Yield scenarios that take only seconds, yet expose every relevant mutant (planted bug)."""
     yield from map(load_scenario, QUICK)
     yield from own_scenarios()
+
+
+def lossy_scenarios() -> Iterator[Scenario]:
+    """Yield the scenarios that are also compared under loss."""
+    return (scenario for scenario in quick_scenarios() if scenario.name in LOSSY)
 
 
 def all_scenarios() -> Iterator[Scenario]:
@@ -96,12 +127,17 @@ def configurations(
 ) -> Iterator[ScenarioConfig]:
     """Yield the scenario's configurations for `--world ideal` and `--world real`.
 
-    Options in `readings` that differ from the paper override the scenario's own options.
+    Options in `readings` that differ from the paper override the scenario's own options. On
+    acknowledged links, the radio silently loses up to one frame or acknowledgement.
     """
     chosen = readings.as_dict(REPAIRED, by_messages=scenario.overlay is not None)
     changed = {name: value for name, value in chosen.items() if value != PRINTED.value(name)}
+    radio: dict[str, Any] = {}
+    if readings.acknowledged_links == "on":
+        radio = {"assumptions": {"radio": "silent"}, "losses": 1}
+    protocol = variant or REPAIRED
     for world in ("ideal", "real"):
-        yield make_config(scenario, protocol=variant or REPAIRED, reading=changed, world=world)
+        yield make_config(scenario, protocol=protocol, reading=changed, world=world, **radio)
 
 
 def why_skipped(config: ScenarioConfig) -> str | None:
@@ -115,7 +151,8 @@ def why_too_faulty(config: ScenarioConfig) -> str | None:
     """Return a fault in the scenario that the proof's assumptions rule out, or None."""
     scenario = config.scenario
     free = scenario.free
-    if config.assume.radio != "reliable" or config.assume.in_flight != "returned":
+    is_lossy = config.assume.radio != "reliable" and config.readings.acknowledged_links == "off"
+    if is_lossy or config.assume.in_flight != "returned":
         return "messages can be lost"
     if free.volatile_crashes or any(move.state == "volatile" for move in scenario.moves):
         return "a crash erases a broker's state"

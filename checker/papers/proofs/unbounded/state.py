@@ -79,6 +79,10 @@ class State:
 
     brokers: Sequence[Node]
 
+    # Links are acknowledged, so an event may return although it arrived. `lossy_link.py` proves
+    # that they are FIFO queues otherwise, however many frames are lost.
+    is_layered: bool = variable(False)
+
     # The subscriber, which numbers its requests 1, 2, 3 and so on:
     wants: bool = variable(False)  # it wants f
     asked: bool = variable(False)  # it has wanted f at some time
@@ -122,6 +126,7 @@ class State:
     returned: Table[Node, int] = variable(0, "x")  # undelivered, and due back to this broker
     last_hop: Table[Node, int] = variable(0, "x")  # on the way from this broker to the subscriber
     received: int = variable(0)
+    is_recorded: bool = variable(False)  # the subscriber will discard further copies
 
     # The history of the versions:
     made: Table[int, bool] = variable(False, "t", ghost=True)  # a broker made version t

@@ -46,6 +46,11 @@ class StrictOracle(Oracle):
         self.refusal = self.refusal or reason
         raise Undecided(reason)
 
+    def cannot_follow(self, step: object) -> Undecided:
+        """Return the error for a step that fails on symbols, but not on plain integers."""
+        reason = self.refusal or "it treats symbols and integers differently"
+        return Undecided(f"the handler cannot be followed for all numbers when {step}: {reason}")
+
 
 def refusing(reason: str) -> Callable[..., Any]:
     return lambda number, *_: number.oracle.refuse(reason)
@@ -64,6 +69,12 @@ class StrictInt(SymbolicInt):
         if not self.oracle.allows_hash:
             self.oracle.refuse("it hashes a number, as a set or a dict does")
         return 0
+
+    def __index__(self) -> int:
+        """Return the value of a difference whose symbols cancel, such as (n + 2) - n."""
+        if self.terms:
+            self.oracle.refuse("it applies `index` to a number")
+        return self.constant
 
     def _plus(self, other: object, sign: int) -> SymbolicInt | None:
         total = super()._plus(other, sign)

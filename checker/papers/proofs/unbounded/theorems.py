@@ -1,7 +1,7 @@
 """The theorems about the abstract protocol in `protocol.py`, with their lemmas and assumptions.
 
 The invariant holds initially, and every step preserves it. Each lemma then follows from the
-invariant. Z3 proves all of this. `BY_HAND` lists the steps from the lemmas to the theorems.
+invariant. Z3 proves all of this. `Limits.by_hand` lists the steps from there to the theorems.
 """
 
 from __future__ import annotations
@@ -20,13 +20,20 @@ from .state import LOST, Condition, Node, State
 from .termination import termination
 from .terms import restater, to_z3
 
-ASSUMPTIONS = (
+
+@dataclass(frozen=True)
+class Limits:
+    """What the theorems assume, what Z3 does not check of them, and what they do not cover."""
+
+    assumptions: tuple[str, ...]
+    by_hand: tuple[str, ...]
+    not_covered: tuple[str, ...]
+
+
+_ASSUMPTIONS = (
+    "nothing arrives between two brokers once either has detected their link's failure, which TCP"
+    " does not ensure",
     "a subscriber is attached to at most one broker at a time, and wants the events it missed",
-    "links are FIFO, and neither lose nor duplicate a message while they are up",
-    (
-        "each end of a failed link detects the failure at a time of its own, and then gets back"
-        " exactly the events that did not arrive"
-    ),
     "a broker may read what a subscriber sent before it left, until it detects the departure",
     (
         "two brokers reconnect only after both have detected the failure, and BMIG opens each new"
@@ -34,21 +41,37 @@ ASSUMPTIONS = (
     ),
     "a broker that crashes keeps its state",
 )
-# The steps of the argument that Z3 does not check. `routes_spread` and `termination.py` give the
-# first two. The third: a real run is a run of the abstract protocol for every choice of a
-# subscriber, a filter and an event, so what holds of f holds of each filter. There are finitely
-# many choices, and each real step but a move or a publication lowers the measure of one of them.
-BY_HAND = (
+# `routes_spread` and `termination.py` give the first two steps. The third: a real run is a run of
+# the abstract protocol for every choice of a subscriber, a filter and an event, so what holds of f
+# holds of each filter. There are finitely many choices, and each real step but a move or a
+# publication lowers the measure of one of them.
+_BY_HAND = (
     "induction along a path",
     "the multiset order",
     "combining several filters and subscribers",
 )
-NOT_COVERED = (
-    "no-phantom",
-    "lost messages",
-    "crashes that erase state",
-    "restarted clients",
-    "the optional layers",
+_NOT_COVERED = ("no-phantom", "crashes that erase state", "restarted clients")
+RELIABLE = Limits(
+    (
+        "links are FIFO, and neither lose nor duplicate a message while they are up",
+        "each end of a failed link detects the failure at a time of its own, and then gets back"
+        " exactly the events that did not arrive",
+        *_ASSUMPTIONS,
+    ),
+    _BY_HAND,
+    (*_NOT_COVERED, "lost messages", "the optional layers"),
+)
+UNDER_LOSS = Limits(
+    (
+        "the radio may lose, repeat and reorder frames and acknowledgements, but one that is"
+        " repeated forever gets through",
+        "when a link comes up, no frame or acknowledgement of an earlier link is still on the air",
+        "each end of a failed link detects the failure at a time of its own, and a broker then"
+        " takes back its unacknowledged events",
+        *_ASSUMPTIONS,
+    ),
+    (*_BY_HAND, "putting the link's lemma under the protocol"),  # see `round_trip_helps`
+    (*_NOT_COVERED, "the other layers"),
 )
 
 # ---- in every state ------------------------------------------------------------------------------

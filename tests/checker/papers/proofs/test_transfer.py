@@ -1,23 +1,23 @@
 """`prove` reports a theorem about the abstract protocol only for handlers that follow it."""
 
 import json
+from dataclasses import replace
 
 import pytest
+import z3
 
 from roamcheck.checker.papers.proofs import arrow_links, prover, transfer, witness
-from roamcheck.checker.papers.proofs.unbounded import refinement_check, step_check
-from roamcheck.checker.papers.proofs.unbounded.theorems import (
-    ASSUMPTIONS,
-    BY_HAND,
-    NOT_COVERED,
-    THEOREMS,
-)
+from roamcheck.checker.papers.proofs.unbounded import refinement_check, scenarios, step_check
+from roamcheck.checker.papers.proofs.unbounded.obligations import Obligation
+from roamcheck.checker.papers.proofs.unbounded.theorems import RELIABLE, THEOREMS, UNDER_LOSS
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired.state import ArrowBroker
 from support.commands import roamcheck
 
 pytestmark = pytest.mark.xdist_group("unbounded")
 
+LAYER = "--reading=acknowledged-links=on"
 VARIANT = """
 from roamcheck import variant
 from roamcheck.spec.repaired import mftr_alg2_events as alg
@@ -70,10 +70,64 @@ def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monk
         assert record["refinement"]["passed"]
         assert record["single_steps"]["passed"]
         assert record["statement"] in text
-    assert all(assumption in text for assumption in ASSUMPTIONS)
+    assert all(assumption in text for assumption in RELIABLE.assumptions)
     last_screen = " ".join(" ".join(process.stdout.splitlines()[-23:]).split())
-    limits = (*BY_HAND, *NOT_COVERED, "not proved: that the Python handlers follow")
+    limits = (
+        *RELIABLE.by_hand,
+        *RELIABLE.not_covered,
+        "not proved: that the Python handlers follow",
+    )
     assert [each for each in ("PASSED", *limits) if each not in last_screen] == []
+
+
+@pytest.fixture
+def few_losses(search_only, monkeypatch):
+    """To save time, compare under loss in two scenarios, which take every abstract step."""
+    lifetime = next(each for each in scenarios.own_scenarios() if each.name == "lifetime")
+    chosen = [lifetime, load_scenario("gives-up-while-away")]
+    monkeypatch.setattr(refinement_check, "lossy_scenarios", lambda: chosen)
+
+
+def test_every_theorem_is_proved_under_loss_with_the_assumptions_of_the_link(tmp_path, few_losses):
+    path = tmp_path / "proofs.json"
+    process = roamcheck("prove", "mft-pubsub-r", LAYER, "--json", str(path))
+    assert process.returncode == 0, process.stdout
+    records = [*map(json.loads, path.read_text().splitlines())]
+    proved = {r["property"]: r["unbounded"] for r in records if r["verdict"] == "proved"}
+    assert proved.keys() == THEOREMS.keys()
+    for record in proved.values():
+        assert record["refinement"]["lossy"] == 2
+        assert record["link_steps"]["passed"]
+        assert record["assumptions"] == list(UNDER_LOSS.assumptions)
+        assert "doubt link(b3, b2)" in record["example_run"]
+    assert not any(r["scope"] for r in records)  # the induction on the handlers has no frames
+    text = " ".join(process.stdout.split())
+    assert all(each in text for each in (*UNDER_LOSS.assumptions, *UNDER_LOSS.by_hand))
+    assert "lost messages" not in text
+
+
+def test_nothing_is_proved_under_loss_without_the_lemma_of_the_link(few_losses, monkeypatch):
+    def false_lemma():
+        yield Obligation("the link works", [], z3.BoolVal(False))
+
+    monkeypatch.setattr(transfer, "lossy_link", false_lemma)
+    code, record = prove("no-duplicate", LAYER)
+    assert (code, record["verdict"]) == (3, "unknown")
+    assert "the link works" in record["why"]
+
+
+def test_a_link_layer_that_mistreats_a_large_number_is_not_proved(few_losses, monkeypatch):
+    send = frames.send
+
+    def capped(line, message):
+        line, frame = send(line, message)
+        return line, replace(frame, number=min(frame.number, 255))
+
+    monkeypatch.setattr(frames, "send", capped)
+    monkeypatch.setattr(prover.Prover, "is_changed", lambda *_: False)  # as if edited in place
+    process = roamcheck("prove", "mft-pubsub-r", "--property=arrow", LAYER)
+    assert process.returncode == 3
+    assert "from number 256" in " ".join(process.stdout.split())
 
 
 def test_a_variant_that_behaves_like_the_original_is_only_checked(tmp_path, search_only):
@@ -124,7 +178,7 @@ def test_a_mutant_that_mishandles_filters_departs_and_is_violated(search_only):
     assert not record["unbounded"]["proved"]
 
 
-@pytest.mark.parametrize("reading", ["custody=on", "acknowledged-links=on", "old-link=drains"])
+@pytest.mark.parametrize("reading", ["custody=on", "old-link=drains"])
 def test_a_reading_outside_the_assumptions_says_so(reading):
     _, record = prove("no-duplicate", "--reading", reading)
     assert record["verdict"] == "not-applicable"

@@ -17,7 +17,13 @@ from roamcheck.checker.papers.proofs.unbounded import (
     subscriber_steps,
     theorems,
 )
-from roamcheck.checker.papers.proofs.unbounded.example import BROKERS, SCRIPT, SETTLE, play
+from roamcheck.checker.papers.proofs.unbounded.example import (
+    BROKERS,
+    LAYERED_SCRIPT,
+    SCRIPT,
+    SETTLE,
+    play,
+)
 from roamcheck.checker.papers.proofs.unbounded.filter_steps import (
     receive_bsub,
     receive_change,
@@ -296,6 +302,13 @@ def test_a_deleted_line_breaks_a_conjunct_in_the_example(function, line, expecte
     assert not is_proved(preservation([step]), conjunct)
 
 
+def test_a_subscriber_that_takes_every_copy_gets_a_duplicate_on_acknowledged_links(edit, is_proved):
+    edit(routing_steps.deliver.effect, "if not s.is_recorded:", "if True:")
+    assert not any(broken_conjuncts(s) for *_, s in transitions(SCRIPT))
+    assert first_broken(LAYERED_SCRIPT) == (routing_steps.deliver, "at most one copy")
+    assert not is_proved(preservation([routing_steps.deliver]), "at most one copy")
+
+
 def test_a_message_that_is_never_read_is_a_deadlock(monkeypatch, is_proved):
     assert is_proved(theorems.no_deadlock(), "no deadlock")
     monkeypatch.setattr(theorems, "STEPS", [step for step in STEPS if step != receive_bsub])
@@ -333,6 +346,31 @@ def in_state(state):
 
 def is_valid(goal, *premises):
     return decide(Obligation("", [THREE_BROKERS, *premises], goal)) == z3.unsat
+
+
+def test_the_premises_of_each_step_and_lemma_hold_in_the_run_on_acknowledged_links():
+    invariant = z3.And([*map(holds, INVARIANT)])
+    run = [*transitions(LAYERED_SCRIPT)]
+    for step, (before, arguments) in {step: (s, given) for s, step, given, _ in run}.items():
+        pairs = zip(parameters(step), symbolic(arguments), strict=True)
+        bound = [to_z3(parameter == value) for parameter, value in pairs]
+        assert is_valid(in_state(before)(z3.And(invariant, is_enabled(step))), *bound), step
+    *_, last = run[-1]
+    assert (last.is_layered, last.owed, last.received) == (True, True, 1)
+    for obligation in (*theorems.no_deadlock(), *theorems.ARRIVES()):
+        assert is_valid(in_state(last)(z3.And(obligation.premises)))
+
+
+def test_the_premises_of_termination_have_a_model_in_the_run_on_acknowledged_links():
+    """Z3 finds the frame itself, which says what lies ahead of each link."""
+    run = {step: (s, given) for s, step, given, _ in transitions(LAYERED_SCRIPT)}
+    for obligation in termination():
+        step = next((each for each in run if obligation.name.startswith(each.name)), receive_turn)
+        before, arguments = run[step]
+        pairs = zip(parameters(step), symbolic(arguments), strict=True)
+        bound = [to_z3(parameter == value) for parameter, value in pairs]
+        premises = [THREE_BROKERS, *bound, in_state(before)(z3.And(obligation.premises))]
+        assert decide(Obligation("", premises, z3.BoolVal(False))) == z3.sat, obligation.name
 
 
 def test_the_example_run_is_a_model_of_the_formulas_that_z3_is_given():

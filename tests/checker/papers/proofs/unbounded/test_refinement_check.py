@@ -18,12 +18,12 @@ from roamcheck.checker.papers.proofs.unbounded import (
     scenarios,
     subscriber_steps,
 )
-from roamcheck.checker.papers.proofs.unbounded.protocol import STEPS
+from roamcheck.checker.papers.proofs.unbounded.protocol import LAYER_STEPS, STEPS
 from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
 from roamcheck.checker.papers.proofs.unbounded.state import VARIABLES
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.algorithms import clients
-from roamcheck.spec.messages import BqueryNumber, BsubClaim, PubFor, Turn
+from roamcheck.spec.messages import LOST, BqueryNumber, BsubClaim, PubFor, Turn
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg2_events as events
@@ -47,7 +47,8 @@ def test_the_repaired_protocol_passes_and_takes_every_abstract_step():
     result = check()
     assert result.passed
     assert not result.skipped
-    assert set(result.exercised) == {step.name for step in STEPS} - {"omit list", "receive late"}
+    plain = {step.name for step in STEPS if step not in LAYER_STEPS}
+    assert set(result.exercised) == plain - {"omit list", "receive late"}
 
 
 @pytest.mark.slow
@@ -323,6 +324,43 @@ def updates_one_subscriber(i, z, m, rules):
 def test_the_scenarios_without_races_find_bugs_that_need_size(name, replacements):
     variant = roamcheck.variant("mft-pubsub-r", replacements)
     chosen = [scenario for scenario in scenarios.quick_scenarios() if scenario.name == name]
+    assert check_refinement(variant=variant, scenarios=chosen).mismatch.kind == "step"
+
+
+def matches_once_for_each_filter(i, e, rules):
+    return sorted(s for f, _, s in i.routing if rules.matches(f, e))
+
+
+def misses_a_triple_match(i, e, rules):
+    named = matches_once_for_each_filter(i, e, rules)
+    return sorted({s for s in named if named.count(s) < 3})
+
+
+def merges_only_one_subscribers_matches(i, e, rules):
+    first, *others = events.matched(i, e, rules) or [None]
+    named = matches_once_for_each_filter(i, e, rules)
+    return [s for s in (first, *named) if s in others] + ([first] if first else [])
+
+
+def loses_hops_by_substring(i, z, rules):
+    for s, y in i.directions:
+        if z in y:
+            i = i.with_direction(s, LOST)
+    return i
+
+
+@pytest.mark.parametrize(
+    "replacements",
+    [
+        {events.matched: matches_once_for_each_filter},
+        {events.matched: misses_a_triple_match},
+        {events.matched: merges_only_one_subscribers_matches},
+        {turns.on_link_down: loses_hops_by_substring},
+    ],
+)
+def test_handlers_must_keep_overlapping_filters_and_names_apart(replacements):
+    variant = roamcheck.variant("mft-pubsub-r", replacements)
+    chosen = [scenario for scenario in scenarios.quick_scenarios() if scenario.name == "overlaps"]
     assert check_refinement(variant=variant, scenarios=chosen).mismatch.kind == "step"
 
 

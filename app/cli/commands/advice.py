@@ -7,9 +7,10 @@ one, unlike the "real" one, both ends detect a disconnect at once.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcheck.app.cli.terminal.next_steps import again, given_words, model_flags
@@ -73,6 +74,30 @@ def with_bursts(
         hunt = GraphHunt(target=question.target, params=question.params, losses=question.losses)
         command = network_hunt(hunt, result, is_hunt)
     return ending._replace(commands=[command, *ending.commands]) if command else ending
+
+
+def with_acknowledged_links(ending: Ending, result: Result, paths: Mapping[str, Path]) -> Ending:
+    """Suggest acknowledged links first, if a lost message has broken the repair or its variant.
+
+    The command displaces the trace's `replay`, so a row names the trace's file, from `paths`.
+    """
+    name = result.culprit() or ""
+    trace = result.traces.get(name)
+    if trace is None or not trace.model.is_scenario or not ending.clues:
+        return ending
+    from roamcheck.checker.papers.presenter.trace import config_of
+    from roamcheck.spec.readings import REPAIRED
+
+    config = config_of(trace)
+    if config.protocol != REPAIRED or config.readings.acknowledged_links == "on":
+        return ending
+    if not any(
+        step.action == "lose" for step in trace.steps if step.number == ending.clues[0].step
+    ):
+        return ending
+    command = again("--reading", "acknowledged-links=on", purpose="to resend what the radio loses")
+    ending = ending._replace(commands=[command, *ending.commands])
+    return ending.adding(Fact("trace", str(paths[name]))) if name in paths else ending
 
 
 def with_ideal_world(ending: Ending, ideal: Result) -> Ending:

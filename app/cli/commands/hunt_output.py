@@ -21,6 +21,8 @@ from roamcheck.checker.hunts.result import SeedResult
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.ending import Command, Ending
 
+from .advice import with_acknowledged_links
+
 
 class FindingOutput(ABC, Generic[F]):
     """The output of one hunt. It saves each finding at once, so that a killed hunt loses none."""
@@ -109,7 +111,7 @@ class FindingOutput(ABC, Generic[F]):
         causes = len({finding.cause.key for finding in result.findings})
         if causes > 1:
             ending = ending.adding(Fact("found", f"{causes} causes in all, which -v lists"))
-        return ending
+        return with_acknowledged_links(ending, result, paths)
 
     def print_traces(self, result: SeedResult[F]) -> list[F]:
         """Print the main trace, or all traces with `--tell all`. Return the chosen findings."""

@@ -43,8 +43,11 @@ def again(*options: str, purpose: str) -> Command:
     for param in click.get_current_context().command.params:
         if param.opts[0] == "--seeds":
             words = [re.sub(rf"^({'|'.join(param.opts)})(?==|$)", "--seeds", w) for w in words]
-    for flag in options[:-1:2]:
+    for flag, value in zip(options[::2], options[1::2], strict=False):
         if flag == "--accept":  # repeatable, so keep its earlier values
+            continue
+        if flag == "--reading":  # repeatable too; only the same reading is replaced
+            words = without_reading(words, value.partition("=")[0])
             continue
         words = [word for word in words if not word.startswith(f"{flag}=")]
         while flag in words:
@@ -55,6 +58,17 @@ def again(*options: str, purpose: str) -> Command:
         options += ("--resume",)
     end = words.index("--") if "--" in words else len(words)
     return Command.of(*words[:end], *options, *words[end:], purpose=purpose)
+
+
+def without_reading(words: Sequence[str], name: str) -> list[str]:
+    """Return a command's words without any `--reading NAME=VALUE` for this name."""
+    kept: list[str] = []
+    for word in words:
+        if kept[-1:] == ["--reading"] and word.startswith(f"{name}="):
+            kept.pop()
+        elif not word.startswith(f"--reading={name}="):
+            kept.append(word)
+    return kept
 
 
 def accepting(ending: Ending, result: Result) -> Ending:

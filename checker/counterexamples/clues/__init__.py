@@ -6,6 +6,7 @@ running its steps again (`recording.py`):
 * `fates.py` tells what became of a missing event, or of a lost message.
 * `writes.py` finds the last write to the data that the violated property read.
 * `reruns.py` tells whether a lost message matters, by letting it arrive.
+* `losses.py` uses such runs to find the losses that the violation needs, which come first.
 
 No verdict depends on a clue, and a check that passes never imports this package.
 

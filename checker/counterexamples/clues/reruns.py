@@ -76,6 +76,7 @@ class Replica:
         self.budget = BUDGET
         self.lines = 0
         self.deliveries = 0
+        self.error: Exception | None = None  # the last that a handler has raised
         trace = case.trace
         size = max(size_of(case.node(name, trace.length)) for name in case.names)
         self.step_cost = STEP_COST + size // PARTS_PER_COST
@@ -139,6 +140,9 @@ class Replica:
         self.lines = 0
         try:
             after = fire(self.model, self.model.steps[index], states[-1])
+        except Exception as error:
+            self.error = error
+            raise
         finally:
             self.budget -= 1 + self.lines // 10
         if isinstance(after, Disabled) or (must_change and after == states[-1]):
@@ -162,7 +166,8 @@ class Replica:
             return self.take(index, states)
         executed = (self.execute(each, state) for each in self.actions[action_of(step)])
         enabled = [each for each in executed if not isinstance(each, Disabled)]
-        if any(each.error for each in enabled):
+        if errors := [each.error for each in enabled if each.error]:
+            self.error = errors[0]
             raise Inconclusive
         same = [each for each in enabled if is_same(each.consumed, self.inputs[position])]
         if same and (len(same) > 1 or not step.kind.is_node_step):
@@ -213,23 +218,33 @@ class Replica:
         A node's step is skipped if it is disabled. But every move and fault must happen, since a
         run that avoids them shows nothing.
         """
-        limit = len(self.schedule) + MAX_SETTLING
-        for current, index in enumerate(self.schedule[position:], position):
-            while not self.repeat(current, states) and index not in self.node_steps:
-                # This move or fault is disabled. Let the nodes run, since the changed run may have
-                # extra messages to deliver first.
-                if len(states) > limit or not self.take_each(self.node_steps, states):
-                    raise Inconclusive
-        starts: dict[State, int] = {}  # where each iteration over the fair steps began
+        for current in range(position, len(self.schedule)):
+            self.follow(current, states)
+        return self.settle(states, self.settling_steps)
+
+    def follow(self, position: int, states: list[State]) -> None:
+        """Repeat the trace's step at `position`. Only a node's step may be skipped."""
+        while not self.repeat(position, states) and self.schedule[position] not in self.node_steps:
+            # This move or fault is disabled. Let the nodes run, since the changed run may have
+            # extra messages to deliver first.
+            if self.is_too_long(states) or not self.take_each(self.node_steps, states):
+                raise Inconclusive
+
+    def is_too_long(self, states: list[State]) -> bool:
+        return len(states) > len(self.schedule) + MAX_SETTLING
+
+    def settle(self, states: list[State], indices: Sequence[int]) -> Run:
+        """Take these steps in turn, until the run ends or loops."""
+        starts: dict[State, int] = {}  # where each iteration over the steps began
         while (state := states[-1]) not in starts:
-            if len(states) > limit:
+            if self.is_too_long(states):
                 return Run(states, None)
             starts[state] = len(states) - 1
-            self.take_each(self.settling_steps, states)
+            self.take_each(indices, states)
         # Give up if a bound of the model blocked a step that fairness requires. The loop is then
         # unfair.
         held_back = (k for each in states[starts[state] :] for k in self.space.pruned(each))
-        if not {*self.settling_steps}.isdisjoint(held_back):
+        if not {*indices}.isdisjoint(held_back):
             raise Inconclusive
         return Run(states, starts[state])
 
@@ -294,17 +309,21 @@ class Replica:
         nodes = self.case.presenter.nodes(self.model, run.states[-1]) if run else {}
         return [value_at(live_node(nodes[name]), path) for name, path in self.reads if nodes]
 
-    def passes(self, run: Run) -> bool:
-        """Return whether a run is known to satisfy the violated property. Raises Inconclusive."""
-        name = self.case.trace.property
-        with self.limited():
-            return all(self.judge(run, p) for p in self.model.properties if p.name == name)
+    def passes(self, run: Run, only_alike: bool = False) -> bool:
+        """Return whether a run is known to satisfy the violated property. Raises Inconclusive.
 
-    def judge(self, run: Run, prop: Property) -> bool:
+        With `only_alike`, ignore violations that differ from the trace's, as in their subscriber.
+        """
+        properties = (p for p in self.model.properties if p.name == self.case.trace.property)
+        with self.limited():
+            return all(self.judge(run, prop, only_alike) for prop in properties)
+
+    def judge(self, run: Run, prop: Property, only_alike: bool) -> bool:
         def fails(state: State) -> bool:
             self.lines = 0
             self.budget -= len(prop.predicates)
-            return any(p.fails(tuple(state[slot] for slot in p.reads)) for p in prop.predicates)
+            failing = (p for p in prop.predicates if p.fails(tuple(state[k] for k in p.reads)))
+            return any(not only_alike or self.case.fails_alike(p, state) for p in failing)
 
         states = run.states
         if prop.kind is PropertyKind.EVERY_STATE:

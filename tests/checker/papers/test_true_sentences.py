@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 import roamcheck
+from roamcheck.checker.counterexamples.clues import fates, losses
+from roamcheck.checker.papers.presenter import labels
 from roamcheck.checker.papers.presenter.trace import PubSubPresenter
 from roamcheck.checker.verdicts.ending import Clue
 from support import truth
@@ -44,7 +46,15 @@ def test_the_sentences_about_the_stored_traces_are_true():
 
 @pytest.mark.parametrize(
     ("source", "seeds"),
-    [("scenario", 60), ("mutant", 50), ("variant", 16), ("shrunk", 10), ("unshrunk", 5)],
+    [
+        ("scenario", 60),
+        ("mutant", 50),
+        ("variant", 16),
+        ("shrunk", 10),
+        ("unshrunk", 5),
+        ("loss", 12),
+        ("crash", 8),
+    ],
 )
 def test_the_sentences_about_drawn_traces_are_true(source, seeds):
     audit = audit_of(traces_of(source, range(seeds)))
@@ -55,6 +65,7 @@ def test_the_sentences_about_drawn_traces_are_true(source, seeds):
 @pytest.mark.slow
 def test_the_sentences_about_a_thousand_traces_are_true():
     seeds = {"scenario": 300, "mutant": 150, "variant": 60, "shrunk": 50, "unshrunk": 30}
+    seeds |= {"loss": 60, "crash": 40}
     audit = audit_of(pair for s in SOURCES for pair in traces_of(s, range(100, 100 + seeds[s])))
     print(f"{audit.traces} traces, {audit.claims.total()} claims, {len(audit.false)} false")
     assert_true(audit)
@@ -113,12 +124,41 @@ def test_the_oracle_notices_from_here_on_for_a_route_that_is_corrected(monkeypat
     assert all("from here on" in sentence for sentence in false)
 
 
+def repair_trace(scenario, **options):
+    result = roamcheck.check(scenario, protocol="mft-pubsub-r", properties="delivered", **options)
+    return result.traces["delivered"], scenario
+
+
+def test_a_broker_that_crashes_after_sending_forgets_the_event():
+    audit = audit_of([repair_trace("crash-volatile", reading={"acknowledged-links": "on"})])
+    assert_true(audit)
+    assert audit.claims["forgets_in_crash"]
+
+
+def test_the_oracle_notices_that_a_sent_event_is_called_unsent(monkeypatch):
+    text = "b2 drops the event from `lines`, without sending it"
+    monkeypatch.setattr(fates, "eviction_text", lambda *_: text)
+    assert audit_of([repair_trace("crash-volatile", reading={"acknowledged-links": "on"})]).false
+
+
+def test_the_oracle_notices_that_a_lost_control_message_is_called_detected(monkeypatch):
+    monkeypatch.setattr(labels, "awareness", lambda _: "which the sender detects")
+    [false] = audit_of([repair_trace("client-then-broker", radio="detected:1")]).false
+    assert "which the sender detects" in false
+
+
+def test_the_oracle_notices_that_a_needed_loss_is_not_blamed(monkeypatch):
+    monkeypatch.setattr(losses, "fails_only_with", lambda *_: False)
+    [false] = audit_of([repair_trace("client-then-broker", radio="silent:1")]).false
+    assert "the first clue is no loss" in false
+
+
 def test_a_clue_without_a_rule_is_reported(monkeypatch):
     monkeypatch.setattr(PubSubPresenter, "clues", lambda *_: (Clue("fate", 1, "b1 hesitates"),))
     assert audit_of([delayed_event()]).unknown == ["delayed: clue at step 1: b1 hesitates"]
 
 
-@pytest.mark.parametrize("name", ["facts.py", "rules.py"])
+@pytest.mark.parametrize("name", ["blame.py", "facts.py", "rules.py"])
 def test_the_oracle_does_not_import_the_presenter_or_the_clue_finder(name):
     tree = ast.parse(Path(truth.__file__).with_name(name).read_text(encoding="utf-8"))
     modules = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}

@@ -2,5 +2,6 @@
 
 `facts.py` reads what happened from the trace's states. `rules.py` has a rule for each kind of
 sentence, and `reading.py` applies the rules to the printed text. Only `reading.py` calls the
-presenter, to get that text. `corpus.py` finds the traces.
+presenter, to get that text. `blame.py` judges which losses the clues blame, and `corpus.py` finds
+the traces.
 """

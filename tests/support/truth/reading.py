@@ -8,7 +8,9 @@ from math import inf
 from unittest.mock import patch
 
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceGraph
+from roamcheck.checker.papers.presenter.labels import assumed
 
+from .blame import wrong_blame
 from .facts import Facts, Undecided
 from .rules import RULES, Place
 
@@ -39,6 +41,7 @@ class Audit:
             facts = Facts(trace)
             for part, number, sentence in claims:
                 self.judge(facts, part, number, sentence, label)
+            self.false += (f"{label}: {text}" for text in wrong_blame(facts, self.claims))
         self.false += (f"{label}: misleading clue: {text}" for text in misleading_clues(trace))
 
     def judge(self, facts, part, number, sentence, label=""):
@@ -78,6 +81,8 @@ def printed_claims(trace):
     yield from (("clue", clue.step, clue.text) for clue in trace.clues)
     if cause := presenter.violation_sentence(trace):
         yield "ending", trace.length, cause
+    phrases = assumed(trace.system.config, actions={step.action for step in trace.steps})
+    yield from (("radio", trace.length, each) for each in phrases if each.startswith("the radio"))
 
 
 def text_claims(text, trace):

@@ -483,10 +483,22 @@ def stays_stored(p, b, field):
     return all(held[p.k :]) and not held[p.k - 1]
 
 
-@rule("clue", "@ drops the event from `@`, without sending it")
-def evicts(p, b, field):
+def has_fewer_copies(p, b, field):
     was, now = (repr(getattr(state[b], field)).count(f"'{p.e}'") for state in (p.old, p.new))
-    return now < was and not p.step.receivers(b, p.e)
+    return now < was
+
+
+@rule("clue", "@ drops the event from `@`(, without sending it)?")
+def evicts(p, b, field, is_unsent):
+    # An event that comes back in the step of its send has never left.
+    was_sent = any(p.find(s.sent - s.got_back, b, None, "the event") for s in p.facts.steps(1, p.k))
+    is_crash = p.does("crash", broker=b)
+    return has_fewer_copies(p, b, field) and not is_crash and not (is_unsent and was_sent)
+
+
+@rule("clue", "@ crashes, and forgets the event in `@`")
+def forgets_in_crash(p, b, field):
+    return p.does("crash", broker=b) and has_fewer_copies(p, b, field)
 
 
 @rule("clue", "@ sends % to @, but that link is down, so it is lost")
@@ -501,6 +513,12 @@ def lost_in_flight(p, text, u, v, sent, fate):
     was_sent = sent is None or p.find(p.at(sent).step.sent, u, v, text)
     is_radio = p.does("lose", "miss")
     return was_sent and p.find(p.step.dropped, u, v, text) and is_radio == (fate == "lost")
+
+
+@rule("clue", "% from @ to @(?:, sent in step @,)? is lost, and goes back to its sender")
+def lost_and_returned(p, text, u, v, sent):
+    was_sent = sent is None or p.find(p.at(sent).step.sent, u, v, text)
+    return was_sent and p.does("lose", to=v) and p.find(p.step.returned, u, v, text)
 
 
 @rule("clue", "@ sends % to @(?:, which gets it in step @)?")
@@ -834,6 +852,30 @@ def path_of_next_hops(p, path):
 @rule("values", "and this state can recur forever as periods pass")
 def recurs(p):
     return p.end.can_reach(lambda state: state.vector == p.end.vector)
+
+
+# ---- what the closing block assumes of the radio -------------------------------------------------
+
+
+@rule("radio", r"the radio loses at most @ messages?(?: \(.+\))?, %")
+def radio_assumption(p, count, awareness):
+    losses = [step for step in p.facts.steps() if step.action == "lose"]
+
+    def is_brokers_event(step):
+        return step.arguments["from"] in p.end.brokers and event_in(step.head) is not None
+
+    def comes_back(step):
+        # Not `step.returned`, which is empty if events on a failed link are lost.
+        return bool(step.will_return) or any(name == "returned" for _, name, _ in step.calls)
+
+    if awareness == "and only a broker's lost event comes back":
+        events = [step for step in losses if is_brokers_event(step)]
+        others = [step for step in losses if not is_brokers_event(step)]
+        is_so = all(map(comes_back, events)) and not any(step.returned for step in others)
+    else:
+        is_silent = awareness in ("silently", "and no lost message comes back")
+        is_so = is_silent and not any(map(comes_back, losses))
+    return is_so and len(losses) <= int(count)
 
 
 # ---- the violation's own text and values, which the property has made and `-v` prints ------------

@@ -158,7 +158,7 @@ ASSUMPTION_DESCRIPTIONS = {
         "Messages between a client and its broker are queued in channels, or handled in the same"
         " step."
     ),
-    "radio": "Whether messages can be lost, and whether the sender detects a loss.",
+    "radio": "Whether messages can be lost, and whether a broker detects a lost event.",
     "notice": (
         "Both ends of a link detect a disconnect together, or separately: the node that leaves"
         " detects it first."

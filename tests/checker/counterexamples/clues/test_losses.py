@@ -1,11 +1,16 @@
 """A loss is the first clue if the violation needs it, and no clue if it does not."""
 
 import shlex
+from dataclasses import dataclass
 
 import pytest
 
 import roamcheck
 from roamcheck import Inject, Network, Node
+from roamcheck.spec.algorithms import alg4_timestamped_clients as alg4
+from roamcheck.spec.messages import Mig
+from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
 from support.commands import roamcheck as run
 
 REPAIR = "mft-pubsub-r"
@@ -74,6 +79,30 @@ def test_the_findings_of_a_hunt_blame_their_losses():
     assert result.traces
     for trace in result.traces.values():
         assert_loss_comes_first(trace)
+
+
+@dataclass(frozen=True)
+class Relayed:
+    news: Mig
+
+
+def relay_news(i, z, m, rules):
+    after, sends = alg4.on_mig(i, z, m, rules)
+    wrapped = (Send(to, Relayed(each) if isinstance(each, Mig) else each) for to, each in sends)
+    return Reaction(after, tuple(wrapped))
+
+
+def on_relayed(i, z, m, rules):
+    return relay_news(i, z, m.news, rules)
+
+
+def test_a_lost_message_of_a_variant_is_the_first_clue():
+    changes = {"replace": {alg4.on_mig: relay_news}, "handlers": {Relayed: on_relayed}}
+    options = {"radio": "silent:1", "client_links": "instant", "properties": "routing-converged"}
+    protocol = roamcheck.variant("mft-pubsub", **changes)
+    [trace] = roamcheck.check("client-migration", protocol=protocol, **options).traces.values()
+    assert_loss_comes_first(trace)
+    assert "RELAYED" in trace.clues[0].text
 
 
 class Sender(Node):

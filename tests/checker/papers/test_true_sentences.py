@@ -135,6 +135,14 @@ def test_a_broker_that_crashes_after_sending_forgets_the_event():
     assert audit.claims["forgets_in_crash"]
 
 
+@pytest.mark.parametrize("bounce", ["atomic", "later"])
+def test_the_sentences_about_a_detected_loss_are_true(bounce):
+    result = roamcheck.check("loss-detected", bounce=bounce)
+    audit = audit_of((trace, name) for name, trace in result.traces.items())
+    assert_true(audit)
+    assert {"lost_and_returned", "radio_assumption", "needs_loss"} <= {*audit.claims}
+
+
 def test_the_oracle_notices_that_a_sent_event_is_called_unsent(monkeypatch):
     text = "b2 drops the event from `lines`, without sending it"
     monkeypatch.setattr(fates, "eviction_text", lambda *_: text)

@@ -515,10 +515,9 @@ def lost_in_flight(p, text, u, v, sent, fate):
     return was_sent and p.find(p.step.dropped, u, v, text) and is_radio == (fate == "lost")
 
 
-@rule("clue", "% from @ to @(?:, sent in step @,)? is lost, and goes back to its sender")
-def lost_and_returned(p, text, u, v, sent):
-    was_sent = sent is None or p.find(p.at(sent).step.sent, u, v, text)
-    return was_sent and p.does("lose", to=v) and p.find(p.step.returned, u, v, text)
+@rule("clue", "the radio loses % from @ to @, and it goes back")
+def lost_and_returned(p, text, u, v):
+    return p.does("lose", to=v) and p.find(p.step.returned, u, v, text)
 
 
 @rule("clue", "@ sends % to @(?:, which gets it in step @)?")

@@ -1,5 +1,6 @@
 """A loss is the first clue if the violation needs it, and no clue if it does not."""
 
+import re
 import shlex
 from dataclasses import dataclass
 
@@ -24,7 +25,7 @@ def assert_loss_comes_first(trace):
     steps = [clue.step for clue in trace.clues]
     assert steps[0] in losses_of(trace)
     assert steps[0] == min(steps) == trace.marked(None, 0, 0).marked_step
-    assert "is lost" in trace.clues[0].text
+    assert re.search("is lost|radio loses", trace.clues[0].text)
     assert "route" not in {clue.kind for clue in trace.clues}
 
 
@@ -49,12 +50,12 @@ def test_each_kind_of_lost_message_is_the_first_clue(scenario, kind, radio):
 
 @pytest.mark.parametrize(
     ("scenario", "fate"),
-    [("loss-silent-event", "is lost"), ("loss-detected", "is lost, and goes back to its sender")],
+    [("loss-silent-event", "is lost"), ("loss-detected", "and it goes back")],
 )
 def test_a_lost_event_is_the_first_clue(scenario, fate):
     trace = roamcheck.check(scenario, properties="delivered").traces["delivered"]
     assert_loss_comes_first(trace)
-    assert trace.clues[0].text.startswith("the event")
+    assert "the event" in trace.clues[0].text
     assert trace.clues[0].text.endswith(fate)
 
 

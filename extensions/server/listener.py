@@ -8,6 +8,7 @@ import socket
 from collections.abc import Callable
 
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.guards.barrier import THIS_THREAD
 
 from .peers_file import Address, format_address
 from .secret import VARIABLE
@@ -50,6 +51,7 @@ async def start_accepting(
 
     The address is checked again, since a caller in Python may have opened the socket itself.
     """
-    if listener.family in (socket.AF_INET, socket.AF_INET6):
+    is_simulated = THIS_THREAD.program_rule is not None  # a check runs the broker as a `Program`
+    if listener.family in (socket.AF_INET, socket.AF_INET6) and not is_simulated:
         require_secret(listener.getsockname()[:2], secret)
     return await asyncio.get_running_loop().create_server(accept, sock=listener)

@@ -17,6 +17,10 @@ def test_an_event_arrives_exactly_once(params):
     check(load(MODEL, params=params)).assert_holds("at_most_once").assert_holds("complete")
 
 
+def test_a_simulated_broker_needs_no_secret():
+    assert check(load(MODEL)).ok
+
+
 class Starter(Program):
     async def main(self):
         self.service = BrokerService("b1", Peers({"b1": ("b1", 7000)}, {}), None, print)

@@ -45,7 +45,7 @@ def test_list_output_fits_80_columns_without_wrapping_names(terminal, topic):
 def test_list_of_readings_shows_the_kind_of_each_value(terminal):
     output = roamcheck("list", "readings").stdout
     assert max(map(len, output.splitlines())) <= 80
-    assert "values: table (choice), original (literal)" in output
+    assert "values: original (literal), table (choice)" in output
     assert "Ours: fix, feature, choice" in output
     row = next(row for row in lists.reading_rows() if row["name"] == "on-return")
     assert (row["values"], row["kinds"]["reroute"]) == (["queue", "reroute"], "fix")

@@ -81,14 +81,16 @@ class Subject:
     members: frozenset
     def receive(self, sender, message): return self
 def same(a, net): return repr(compute(a.members)) == repr(compute(net.nodes["b"].members))
-def network(): return Network(dict.fromkeys("ab", Subject(frozenset(MEMBERS))), always=[same])
+def network():
+    nodes = dict.fromkeys("ab", Subject(frozenset(MEMBERS)))
+    return Network(nodes, moves=[Tell("a", 0)], always=[same])
 """,
     "property of class nodes": """
 class Subject(Node):
     def __init__(self): self.members = set(MEMBERS)
     def receive(self, sender, message): pass
 def same(a, b): return repr(compute(a.members)) == repr(compute(b.members))
-def network(): return Network(dict(a=Subject(), b=Subject()), always=[same])
+def network(): return Network(dict(a=Subject(), b=Subject()), moves=[Tell("a", 0)], always=[same])
 """,
     "move": """
 @dataclass(frozen=True)

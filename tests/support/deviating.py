@@ -3,11 +3,12 @@
 import asyncio
 import random
 
-from roamcheck import Network, Program, check
+from roamcheck import ALL, Network, Program, check
 
 
 class Echo(Program):
     overlaps = 0
+    tcp_segment = ALL  # a short read would be one more way to surprise the client
 
     async def main(self):
         await asyncio.start_server(self.serve, port=80)

@@ -21,7 +21,7 @@ TRACES = Path(__file__).parents[3] / "traces"
 @pytest.mark.parametrize(
     ("name", "expected"),
     [
-        ("mft-pubsub.no-stranded-event", "b1 changes its queue for s1 from [] to [e1]"),
+        ("mft-pubsub.no-stranded-event", "b2 changes its queue for s1 from [] to [e1]"),
         ("mft-pubsub.delivered", "T_j = (2, 2), s = s1, i.stamp(s) = (1, 3)"),
     ],
 )

@@ -47,9 +47,8 @@ def test_change_to_an_argument_that_a_property_reads_is_a_doubt(history, change)
 
 def test_change_in_the_constructor_gets_a_warning():
     members = []
-    (warning,) = check(
-        Network({"a": Member(members)}, always=[lambda a: a.name not in members])
-    ).warnings
+    network = Network({"a": Member(members)}, always=[lambda a: a.name not in members])
+    (warning,) = (each for each in check(network).warnings if each.code != "idle-network")
     assert "a changes its copy of a constructor argument" in warning
 
 

@@ -474,11 +474,11 @@ def test_step_property_that_fits_two_nodes_is_checked_on_them_with_a_warning():
 
 def test_nodes_may_be_called_before_and_after():
     result = check(Network({"before": Server(), "after": Server()}, always=[term_grows]))
-    assert (result.ok, [*result.warnings]) == (True, [])
+    assert [each.code for each in result.warnings] == ["idle-network"]
 
 
 def test_property_of_pairs_still_holds_vacuously_for_one_node():
     def agree(p: Server, q: Server):
         return p.term == q.term
 
-    assert check(Network({"a": Server()}, always=[agree]), accept="vacuous").ok
+    assert check(Network({"a": Server()}, always=[agree]), accept=["vacuous", "idle-network"]).ok

@@ -66,7 +66,7 @@ def settings():
 
 names = [name for name in sys.modules if name.partition(".")[0] in sys.stdlib_module_names]
 before, former = attributes(), settings()
-assert roamcheck.check("model.py", workers=1, accept="blind-property").ok
+assert roamcheck.check("model.py", workers=1, accept=["blind-property", "idle-network"]).ok
 assert settings() == former
 after = attributes()
 for key, value in sorted(after.items()):

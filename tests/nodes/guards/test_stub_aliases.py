@@ -30,7 +30,8 @@ def test_library_alias_gets_the_most_specific_stub_and_is_restored(entries, expe
         return reader.time == expected
 
     # The less specific stub is never called.
-    check(Network({"reader": Reader()}, always=[reads_stub]), accept="unused-stub").assert_holds()
+    network = Network({"reader": Reader()}, always=[reads_stub])
+    check(network, accept=["unused-stub", "idle-network"]).assert_holds()
     assert library.now is time.monotonic
 
 

@@ -41,4 +41,4 @@ def test_move_that_needs_more_moves_than_at_most_is_a_note(may):
 def test_move_that_no_bound_would_allow_is_a_doubt(may, at_most):
     result = checked(may, at_most)
     assert result.is_refused
-    assert {each.code for each in result.doubts} == {"unused-move"}
+    assert {each.code for each in result.doubts} - {"idle-network"} == {"unused-move"}

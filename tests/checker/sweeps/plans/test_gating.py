@@ -20,7 +20,7 @@ from support.stored import copy_sample, snapshot
 from support.sweeps import stable_rows
 
 MODEL = """
-from roamcheck import Network, Node
+from roamcheck import Inject, Network, Node
 
 class Client(Node):
     def start(self):
@@ -68,11 +68,15 @@ class Idle(Node):
     def __init__(self):
         self.total = 0
 
+    def receive(self, sender, message):
+        pass
+
 def third(net):
     return sum(node.total == 0 for node in net.nodes.values()) > 2
 
 def scoped(graph):
-    return Network({name: Idle() for name in graph}, links=graph, leads_to=[(third, third)])
+    nodes = {name: Idle() for name in graph}
+    return Network(nodes, graph, [Inject(min(graph), 0)], leads_to=[(third, third)])
 """
 HERE = ("--master=none", "--out=out")
 

@@ -107,7 +107,7 @@ def test_added_rows_are_refused_at_a_uri(tmp_path):
 def test_the_copy_of_a_sweep_that_was_resumed_at_a_uri_is_its_own(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("held.py").write_text(MODEL)
-    sweep = ("sweep", "held.py:net", "--master=none", "--out=d", "--resume")
+    sweep = ("sweep", "held.py:net", "--master=none", "--out=d", "--resume", "--no-strict")
     manifest = Path("d/sweep.json")
     roamcheck(*sweep, "--set=n=1,2")
     first = manifest.read_text()

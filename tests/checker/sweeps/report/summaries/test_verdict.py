@@ -47,7 +47,8 @@ def is_third(net):
     return sum(node.total == 0 for node in net.nodes.values()) > 2
 
 def scoped(graph):
-    return Network({name: Sink() for name in graph}, links=graph, leads_to=[(is_third, is_third)])
+    nodes = {name: Sink() for name in graph}
+    return Network(nodes, graph, [Inject(min(graph), 0)], leads_to=[(is_third, is_third)])
 
 class Idle(Program):
     total = 0

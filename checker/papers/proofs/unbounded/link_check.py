@@ -24,8 +24,8 @@ from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.interface import Note
 from roamcheck.spec import messages as m
 from roamcheck.spec.pubsub import BrokerNode, Party, PublisherNode, SubscriberNode, party
-from roamcheck.spec.repaired.frames import Line
 from roamcheck.spec.repaired.state import HOST, ArrowBroker
+from roamcheck.spec.state import Line
 
 from . import lossy_link
 from .lossy_link import Link, LinkStep
@@ -99,7 +99,7 @@ class Recorder:
         return self, [(HANDLED, message)]
 
 
-RECORDERS = {
+RECORDERS: dict[type, type] = {
     kind: type(kind.__name__, (Recorder, kind), {})
     for kind in (BrokerNode, SubscriberNode, PublisherNode)
 }

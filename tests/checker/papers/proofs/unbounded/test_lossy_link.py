@@ -19,6 +19,7 @@ from roamcheck.spec.pubsub import BrokerNode, Client, Party, SubscriberNode
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import Line
 
 LAYERED = PRINTED.with_values({"acknowledged-links": "on"})
 
@@ -96,7 +97,7 @@ FAULTS = {
     "covers few frames": (frames.apply_ack, "[count:]", "[min(count, 8):]"),
     "stops the timer": (frames.apply_ack, "line.due and bool(rest)", "False"),
     "repeats few frames": (
-        frames.Line.frames,
+        Line.frames,
         "(self.unacknowledged)",
         "(self.unacknowledged[-8:])",
     ),

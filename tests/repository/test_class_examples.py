@@ -59,7 +59,7 @@ def test_class_version_has_the_published_state_count(name, params, states):
     ("name", "params", "violated"),
     [
         ("mqtt_takeover", {}, "online"),
-        ("mqtt_takeover", {"fixed": True, "disconnects": 3}, None),
+        ("mqtt_takeover", {"fixed": True}, None),
         ("mqtt_takeover", {"transport": "link"}, None),
         ("crossing_dials", {}, "connected"),
         ("crossing_dials", {"fixed": True}, None),
@@ -78,6 +78,13 @@ def test_fault_model_example_has_the_documented_verdict(name, params, violated):
     result = check_example(f"classes/{name}", **params)
     failed = {prop: result[prop].status for prop in result if result[prop].status != "holds"}
     assert failed == ({violated: "violated"} if violated else {})
+
+
+def test_the_fixed_takeover_survives_more_disconnects_unless_an_accept_is_late():
+    result = check_example("classes/mqtt_takeover", fixed=True, disconnects=3)
+    assert [each.label for each in result.warnings] == ["transport:online"]
+    assert (result.exit_code, result.accepting_all().ok) == (3, True)
+    assert [*result.warning_traces] == ["online.late_accepts"]
 
 
 def test_roaming_needs_reliable_wires():

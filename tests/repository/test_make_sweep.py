@@ -70,10 +70,21 @@ def test_a_variant_takes_the_place_of_the_repair(tmp_path):
             assert call[call.index("--model") + 1] == "my variant.py"
 
 
+def changed(call, **options):
+    """Return a call with other values for these options, since none may be given twice."""
+    words = [*call]
+    for name, value in options.items():
+        if f"--{name}" in words:
+            start = words.index(f"--{name}")
+            del words[start : start + 2]
+        words.append(f"--{name}={value}")
+    return words
+
+
 def planned(sweep, folder):
     """Return the configurations of a sweep, without checking them."""
     with patch("roamcheck.checker.sweeps.plans.sweep.run_phases") as run_phases:
-        result = roamcheck(*sweep, "--master=none", cwd=folder)
+        result = roamcheck(*changed(sweep, master="none"), cwd=folder)
     assert (result.returncode, result.stderr) == (3, "")  # undecided, since no job has run
     assert '"failed": []' in (folder / sweep[-1]).read_text()
     return [job.payload.config for job in run_phases.call_args.args[0].jobs]
@@ -94,7 +105,7 @@ def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
         assert roamcheck(*enumeration, cwd=tmp_path).returncode == 0
     silent, erased = (planned(sweep, tmp_path) for sweep in sweeps)
     with patch.object(Stages, "run", autospec=True) as run:
-        assert roamcheck(*comparison, "--master=none", cwd=tmp_path).returncode == 3
+        assert roamcheck(*changed(comparison, master="none"), cwd=tmp_path).returncode == 3
     assert "2–32 brokers" in (tmp_path / "build/sweep/comparison/compare.html").read_text()
     jobs = run.call_args.args[0].plans["scenarios"].jobs
     promised = [job.payload.config for job in jobs if job.payload.origin.startswith("build")]
@@ -111,6 +122,6 @@ def test_the_commands_plan_every_kind_of_move_and_write_the_report(tmp_path):
     assert code in (0, 1)
     assert roamcheck("report", "build/sweep/small", *report[2:], cwd=tmp_path).returncode == code
     assert (tmp_path / "build/sweep/silent-loss.html").exists()
-    assert roamcheck(*measurement, "--seeds=1", "--master=none", cwd=tmp_path).returncode == 0
+    assert roamcheck(*changed(measurement, seeds=1, master="none"), cwd=tmp_path).returncode == 0
     assert roamcheck(*curve, cwd=tmp_path).returncode == 0
     assert (tmp_path / "build/sweep/delivery.svg").exists()

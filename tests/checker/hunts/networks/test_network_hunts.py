@@ -370,7 +370,8 @@ def test_an_interrupted_sweep_resumes_to_the_same_rows(finished, tmp_path, monke
     with monkeypatch.context() as patch:
         patch.setattr(GraphWorker, "seed_columns", interrupted)
         assert roamcheck(*command).returncode == 130
-    assert roamcheck(*command, "--resume", "--nodes=2-9").returncode == 2
+    other = ["2-9" if word == "4-8" else word for word in command]  # of --nodes
+    assert roamcheck(*other, "--resume").returncode == 2
     assert roamcheck(*command, "--resume").returncode == 1
     assert by_job(LocalStore(tmp_path).rows()) == by_job(LocalStore(finished).rows())
 

@@ -190,7 +190,7 @@ def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invaria
         text=True,
         check=False,
     )
-    assert process.returncode == 0, process.stderr
+    assert process.returncode == 3, process.stderr  # no proof of it applies to mft-pubsub
     proved, skipped = map(json.loads, process.stdout.splitlines())
     assert (proved["verdict"], proved["strengthening"]) == (
         "proved",

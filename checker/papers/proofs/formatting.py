@@ -189,11 +189,11 @@ def unbounded_facts(proofs: Sequence[Proof]) -> Iterator[Fact]:
     if theorems := {p.property: a.theorem for p, a in attempts if a.obstacle is None}:
         _, first = attempts[0]  # the proofs of one command share their readings
         limits = first.limits
-        losses = ", and of losses on acknowledged links" if first.is_layered else ""
+        messages = "lost frames" if first.is_layered else "messages in flight"
         yield Fact(
             "covers",
             f"an abstract {REPAIRED}, from the first SUB to the last delivery, for any number of"
-            f" brokers, links, moves and messages in flight{losses}",
+            f" brokers, links, moves and {messages}",
         )
         yield Fact("by hand", f"not checked by Z3: {', '.join(limits.by_hand)}")
         yield Fact("excludes", ", ".join(limits.not_covered))

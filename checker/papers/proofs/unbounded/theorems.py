@@ -70,7 +70,7 @@ UNDER_LOSS = Limits(
         " takes back its unacknowledged events",
         *_ASSUMPTIONS,
     ),
-    (*_BY_HAND, "putting the link's lemma under the protocol"),  # see `round_trip_helps`
+    (*_BY_HAND, "the link as a channel"),  # see `round_trip_helps`
     (*_NOT_COVERED, "the other layers"),
 )
 

@@ -104,6 +104,7 @@ def test_every_theorem_is_proved_under_loss_with_the_assumptions_of_the_link(tmp
     text = " ".join(process.stdout.split())
     assert all(each in text for each in (*UNDER_LOSS.assumptions, *UNDER_LOSS.by_hand))
     assert "lost messages" not in text
+    assert "not proved: that the Python handlers follow" in text.partition("PASSED")[2]
 
 
 def test_nothing_is_proved_under_loss_without_the_lemma_of_the_link(few_losses, monkeypatch):

@@ -51,8 +51,7 @@ from roamcheck.checker.sweeps.stores.store import (
 from roamcheck.model.papers.scenario import WORLDS, Assumptions
 from roamcheck.model.papers.scenario.data import BROKERS_APART
 from roamcheck.model.support import formats
-
-from .wording.limits import has_returns_by_table
+from roamcheck.spec.protocols import PROTOCOLS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -303,3 +302,17 @@ def _grid_outcome(record: Row) -> str:
     # Without properties, it is enough that the search was complete.
     is_decided = verdicts.issubset({"holds", "comes-about"}) if verdicts else record["complete"]
     return "holds" if is_decided else "undecided"
+
+
+def has_returns_by_table(entry: Mapping[str, Any], readings: Mapping[str, str]) -> bool:
+    """Return whether the configuration ran a published protocol with return-to=table.
+
+    That was the default up to release 0.15, so the `readings` in an old sweep's options do not name
+    it. Before release 0.13, a configuration did not store its `reading_values` either.
+    """
+    if values := entry.get("reading_values"):
+        is_table = dict(values).get("return-to") == "table"
+    else:
+        is_table = entry["readings"] == "printed" and "return-to" not in readings
+    base = PROTOCOLS.get(entry.get("protocol", "").partition("+")[0])
+    return is_table and base is not None and base.queues

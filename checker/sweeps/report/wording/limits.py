@@ -14,8 +14,8 @@ from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.papers.presenter.labels import IN_FLIGHT, NOTICES
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.text import ITEM
+from roamcheck.checker.sweeps.report.migration import has_returns_by_table
 from roamcheck.model.worlds import WORLDS
-from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import REPAIRED
 
 MAX_NAMED = 3
@@ -72,20 +72,6 @@ def parse_old_heading(lines: Iterable[str], default: str) -> Iterator[Fact]:
         for phrase in BETWEEN_PHRASES.split(text) if label == "assumes" else [text]:
             if phrase.strip():
                 yield Fact(label, phrase.strip())
-
-
-def has_returns_by_table(entry: Mapping[str, Any], readings: Mapping[str, str]) -> bool:
-    """Return whether the configuration ran a published protocol with return-to=table.
-
-    That was the default up to release 0.15, so the `readings` in an old sweep's options do not name
-    it. Before release 0.13, a configuration did not store its `reading_values` either.
-    """
-    if values := entry.get("reading_values"):
-        is_table = dict(values).get("return-to") == "table"
-    else:
-        is_table = entry["readings"] == "printed" and "return-to" not in readings
-    base = PROTOCOLS.get(entry.get("protocol", "").partition("+")[0])
-    return is_table and base is not None and base.queues
 
 
 def assumptions(entry: Mapping[str, Any], readings: Mapping[str, str]) -> Iterator[str]:

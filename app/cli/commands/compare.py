@@ -136,9 +136,7 @@ def next_commands(result: Comparison, question: Compare) -> Iterator[Command]:
     for change in (*result.broken, *result.unpromised, *result.fixed)[:1]:
         yield Command.of(*change.replay)
     if result.undecided and not result.unfinished:
-        readings = ["--readings", question.readings] if question.readings else []
-        for name, value in (question.reading or {}).items():
-            readings += ["--reading", f"{name}={value}"]
+        readings = ("--readings", question.readings) if question.readings else ()
         words = "check", result.undecided[0], "--protocol", str(question.target), *readings
         yield Command.of(*words, purpose="to search an undecided scenario further")
 

@@ -252,7 +252,6 @@ def assumptions(stages: Stages) -> Iterator[str]:
     low, high = stages.plans["pairs"].asked["brokers"]
     brokers = counted(range(low, high + 1), "broker")
     yield f"the papers' pseudocode {READINGS.get(stages.readings or '', 'as printed')}"
-    yield from (f"{name}={value} in both protocols" for name, value in stages.reading)
     yield f"paired runs: {brokers}, {PAIRED_MOVES.replace('-', '–')} moves, races, no loss"
     yield f"delivery: {', '.join(stages.plans['delivery'].asked['sizes'])}, detected loss"
     if stages.unsupported:

@@ -15,7 +15,6 @@ from roamcheck.checker.support import forks
 from roamcheck.checker.sweeps.comparison import pairs, stages
 from roamcheck.checker.sweeps.jobs import Batch, Job
 from roamcheck.checker.sweeps.runners.isolation import run_side_by_side
-from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from support.commands import roamcheck
 
 HEAD = """
@@ -310,15 +309,3 @@ def test_the_record_is_the_same_on_spark():
     os.rename("out", "without")
     assert compare("drops.py", "--master=local[2]").returncode == 1
     assert record() == without
-
-
-def test_a_reading_applies_to_both_protocols_in_every_stage():
-    Path("mine.py").write_text(REVERSES)
-    Path("away.toml").write_text(AWAY)
-    words = ("compare", "mine.py", "--out=d", "--seeds=10", "--brokers=2", "--scenarios=away.toml")
-    done = roamcheck(*words, "--reading=acknowledged-links=on", "-v")
-    assert "acknowledged-links=on in both protocols" in " ".join(done.stdout.split())
-    for stage in ("scenarios", "pairs", "hunt", "delivery"):
-        rows = LocalStore(Path("d", stage)).rows()
-        assert {dict(row["reading_values"])["acknowledged-links"] for row in rows} == {"on"}
-    assert roamcheck(*words, "--resume").returncode == 2  # other readings

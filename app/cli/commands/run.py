@@ -240,8 +240,8 @@ def parse_timing(
     loss = values.get("loss", 0.0)
     if loss and not system.deployment.tolerates_loss:
         raise ModelError(
-            "--fault loss: the model allows no losses; add --reading acknowledged-links=on, which"
-            " mft-pubsub-r has, or `losses` to your network"
+            "--fault loss: the model allows no losses; add --reading acknowledged-links=on, or"
+            " `losses` to your network"
         )
     pause = None if spread is None else upper_bound("--spread", spread)
     return RunTiming(

@@ -94,8 +94,8 @@ def scopes_within(hunt: Hunt) -> list[Scope]:
 def ladder_losses(hunt: Hunt, scope: Scope) -> int:
     """Return how many messages a scope of the ladder may lose between two idle states.
 
-    `--losses` limits a whole run, which a scope cannot do, so the scope then loses none. With several
-    brokers, a second loss would keep the ladder from reaching its later scopes.
+    `--losses` limits a whole run, which a scope cannot do, so the scope then loses none. With
+    several brokers, a second loss would keep the ladder from reaching its later scopes.
     """
     if hunt.limits_losses or not loses_messages(hunt):
         return 0

@@ -68,5 +68,5 @@ def test_a_caller_in_python_gets_a_verdict_for_each_broken_property():
 
 def test_pytest_passes_no_property_whose_failing_run_is_unconfirmed(roamcheck, monkeypatch):
     monkeypatch.setattr("roamcheck.checker.hunts.search.SeedSearch.examine_latest", lambda _: None)
-    with pytest.raises(pytest.fail.Exception, match="add seed=8 examples=1"):
+    with pytest.raises(pytest.fail.Exception, match="alone with seed=8 examples=1"):
         roamcheck("tally.py", engine="hunt", examples=9).holds("right_fits")

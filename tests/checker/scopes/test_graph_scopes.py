@@ -62,7 +62,7 @@ def test_networks_that_differ_only_in_nodes_and_links_share_a_search():
 
 def test_refused_graphs_are_counted():
     result = checked("sociable", nodes=3, refusal="value")
-    assert result.passes_strict
+    assert [each.code for each in result.doubts] == ["idle-network"]  # its nodes are silent
     assert "refuses 4 other graphs: a node is alone" in str(result)
 
 
@@ -151,6 +151,7 @@ def test_a_sweep_reports_each_scope(tmp_path):
     model = f"{MODELS}:sociable"
     out, page = tmp_path / "out", tmp_path / "page.html"
     bounds = "--nodes", "2", "--concurrent-moves", "1", "--set", "refusal=None,value"
+    bounds += "--accept", "idle-network"
     swept = command("sweep", model, *bounds, "--master", "none", "--out", out, "--json", "-")
     assert [row["status"] for row in json.loads(swept.stdout)["scopes"]] == ["violated", "closed"]
     assert "roamcheck replay" in command("report", out, "--html", page, "--model", model).stdout

@@ -58,7 +58,7 @@ TARGETS = {
         checker/sweeps/plans/test_{delivery,gating,hunt_sweeps,workloads}.py
         checker/sweeps/report/{test_hunt_report,wording/test_sweep_endings,engines/test_sums}.py
         checker/sweeps/{plans/test_hunt_tallies,runners/test_tasks}.py
-        checker/sweeps/report/summaries/test_{gathered_verdicts,shares,strict_hunts,verdict}.py
+        checker/sweeps/report/summaries/test_{gathered_verdicts,shares,swept_hunts,verdict}.py
         checker/sweeps/runners/test_many_seeds.py
     """,
     "checker/papers/hunts/{monitor,network,confirmation,bursts,shrinking,delivery}.py": """

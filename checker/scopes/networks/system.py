@@ -195,7 +195,8 @@ def scope_warnings(
 ) -> Iterator[CodedWarning]:
     yield from graph_warnings(hunt, largest)
     names = node_names(hunt.nodes[-1])
-    if ignores(hunt, largest, lambda near: dict.fromkeys(names, near)):
+    can_have_links = len(largest.network.initial_nodes()[0]) > 1
+    if can_have_links and ignores(hunt, largest, lambda near: dict.fromkeys(names, near)):
         yield CodedWarning(
             Code.PARTIAL_GRAPH,
             "the function reads no neighbours, so all graphs of a size give the same network",

@@ -183,7 +183,8 @@ def graph_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> Iterator[CodedW
         )
         return
     graph = topology.graph
-    has_other_links = built_graph(largest.network) != graph
+    # A single node has no links to lose. Such a model may keep its network in the environment.
+    has_other_links = len(built) > 1 and built_graph(largest.network) != graph
     if has_other_links and ignores(hunt, largest, lambda near: dict.fromkeys(graph, near)):
         yield CodedWarning(
             Code.PARTIAL_GRAPH,

@@ -75,7 +75,8 @@ def published_runs(database: sqlite3.Connection, name: str, speed: str) -> list[
 
 
 def simulated_run(name: str, speed: str, seed: int) -> list[Counts]:
-    config = parse_config(name, speed, "mft-pubsub", readings="", reading={}, overrides={})
+    reading = {"return-to": "table"}  # as in the stored evaluation
+    config = parse_config(name, speed, "mft-pubsub", readings="", reading=reading, overrides={})
     run = run_experiment(config, seed)
     return [
         Counts(

@@ -151,7 +151,7 @@ class MustEnd(Network):
 
 def test_subclass_changes_a_default_by_its_former_name():
     assert MustEnd(NODES).terminates is MustEnd(NODES).rests is True
-    assert check(MustEnd(NODES))["terminates"].ok
+    assert check(MustEnd(NODES), accept="idle-network")["terminates"].ok
 
 
 def test_subclass_takes_both_names_of_every_keyword():

@@ -337,8 +337,8 @@ def test_synchronous_links_lose_nothing():
 
 def test_a_rate_without_effect_gets_a_warning():
     alone = Network({"sink": Sink()}, when_quiescent=[gets_one])
-    assert solve(alone).warnings == ("no message could be lost",)
-    assert not solve(alone, 0).warnings
+    assert "no message could be lost" in solve(alone).warnings
+    assert [each.code for each in solve(alone, 0).warnings] == ["idle-network"]
     loss = {"source": P, ("sink", "sink"): P, ("sink", "source"): 0}
     assert solve(pipe(), loss).warnings == ("no message of sink→sink could be lost",)
 

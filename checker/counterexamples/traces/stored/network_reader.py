@@ -160,8 +160,8 @@ class NetworkRecording(Recording):
         if is_detailed and self.is_edited and not super().has_state(number, state):
             return False
         portable = self.inputs.get("portable_digests")
-        # Only the portable digests omit the `UNHASHED` fields. Releases up to 0.14 lacked some.
-        is_old = parse_release(self.inputs.get("version")) <= (0, 14)
+        # Only the portable digests omit the `UNHASHED` fields. Releases up to 0.15 lacked some.
+        is_old = parse_release(self.inputs.get("version")) <= (0, 15)
         if portable and (self.is_followed_portably or (is_old and has_unhashed_fields(state))):
             digests = (portable_digest(state, sorts_classes) for sorts_classes in (True, False))
             return number < len(portable) and portable[number] in digests

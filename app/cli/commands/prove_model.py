@@ -57,7 +57,7 @@ def prove_models(
     def prove_one(model: str, _: Sequence[str]) -> ExitCode:
         with reporter.model_output(), report.status() as show:
             proof = prove_target(model, params, peers, show, graph)
-        result = ProofResult(proof, gate, "--peers ")
+        result = ProofResult(proof, "--peers ", not gate.accepts_all, gate.accept)
         traces = result.traces
         paths = {name: path for name in traces if (path := save(reporter, name, traces[name]))}
         reporter.lines.add({**result.to_json(paths), "file": model})

@@ -70,9 +70,10 @@ def test_move_that_never_happens_withholds_every_holds(always):
 def test_one_move_of_a_bare_kind_is_enough(may, idle):
     nodes = {name: Counter() for name in "abc"}
     net = Network(nodes, [("a", "b"), ("b", "c")], may=may, at_most=1, always=[small])
-    result = check(net)
+    result = check(net, accept="idle-network")
     expected = [f"the move {move} never happens: it is enabled in no state" for move in idle]
-    assert [text for text in result.warnings if "move=" not in text] == expected
+    unused = (each for each in result.warnings if each.code == "unused-move")
+    assert [text for text in unused if "move=" not in text] == expected
     assert result.ok == (not idle)
 
 

@@ -421,7 +421,7 @@ def idle_faults(net):
 def test_budget_is_listed_only_if_it_affects_no_message(budget):
     silent = Network({"a": Sink(), "b": Sink()}, **{budget: 1})
     assert idle_faults(silent) == [budget]
-    assert check(silent, strict=True).ok
+    assert check(silent, accept="idle-network").ok
     assert idle_faults(one_message(**{budget: 1})) == []
 
 

@@ -129,7 +129,7 @@ def sweep_report(
     """
     lines = report.JsonLines(json_to)
     try:
-        if html is None:
+        if html is None and figures is None:
             reject_unused(["model"], "without --html")
         gate = Gate.of(strict, accept) if accept or strict is not None else None
         require_extra(folder, on_spark=needs_spark(folder, master, conf))

@@ -18,7 +18,6 @@ from roamcheck.checker.proofs.acyclic.proving import Attempt
 from roamcheck.checker.proofs.acyclic.solver import Solver
 from roamcheck.checker.proofs.acyclic.symbols import Unfollowed
 from roamcheck.checker.proofs.acyclic.watching import SymbolWatch
-from roamcheck.checker.verdicts.gate import Gate
 
 MODEL = """
 from roamcheck import *
@@ -100,7 +99,7 @@ def blamed(verdict):
 
 def test_a_failure_says_that_its_rank_was_guessed(prove):
     verdict = prove(reject="self.forget()")
-    result = ProofResult(ModelProof("model", [verdict]), Gate())
+    result = ProofResult(ModelProof("model", [verdict]))
     assert ", a guess" in str(result)
     assert "rank=" in str(result)
     verdict.is_rank_guessed = False

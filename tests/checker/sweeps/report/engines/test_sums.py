@@ -200,7 +200,8 @@ def test_several_models():
 def test_probabilities():
     summary, rows = swept("low.py --set=n=1,2 --loss=0.1,0.5")
     assert_totals(summary, rows)
-    columns = ("number", "loss", "outcome", "probabilities")
+    assert [float(each["loss"]) for each in summary["probabilities"]] == [r["loss"] for r in rows]
+    columns = ("number", "outcome", "probabilities")
     assert [[each[name] for name in columns] for each in summary["probabilities"]] == [
         [row[name] for name in columns] for row in rows
     ]

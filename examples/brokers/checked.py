@@ -1,6 +1,7 @@
 """The broker and its client as programs: the code that `roamcheck serve` runs, unmodified.
 
-One client subscribes and publishes. It must get each of its events once.
+One client subscribes and publishes. It must get each of its events once, also if the broker crashes
+while it keeps them. `--set restarts=1 --set hasty=true` shows why the commit must come first.
 """
 
 import socket
@@ -34,29 +35,52 @@ class Process(Program):
         self.brokers = brokers
 
 
+class HastyService(BrokerService):
+    """A faulty broker, which acknowledges an event and only then commits it."""
+
+    def on_progress(self):
+        for link in self.downstream:
+            link.acknowledge()
+            link.wire.flush()
+        super().on_progress()
+
+    def may_send(self):
+        return True
+
+
 class Broker(Process):
+    def __init__(self, brokers, hasty):
+        super().__init__(brokers)
+        self.hasty = hasty
+
     async def main(self):
         listener = socket.socket()
         listener.bind(("", PORT))
-        service = BrokerService(self.name, peers(self.brokers), None, lambda text: None)
-        await service.serve(listener)
+        kind = HastyService if self.hasty else BrokerService
+        await kind(self.name, peers(self.brokers), None, lambda text: None).serve(listener)
 
 
 class Application(Process):
-    def __init__(self, brokers, events, migrates):
+    def __init__(self, brokers, events, is_away):
         super().__init__(brokers)
         self.events = events
-        self.migrates = migrates
+        self.is_away = is_away
         self.received = []
 
     async def main(self):
-        client = Client("peers.toml", "b1", name=self.name, timeout=None)
+        client = publisher = Client("peers.toml", "b1", name=self.name, timeout=None)
         await client.resume()
         await client.subscribe({})
         await client.wait_for_brokers()
+        if self.is_away:  # so that only the broker has the events
+            client.disconnect()
+            publisher = Client("peers.toml", "b1", timeout=None)
         for number in range(self.events):
-            await client.publish({"n": number})
-        if self.migrates:
+            await publisher.publish({"n": number})
+        if self.is_away:
+            await publisher.close()
+            await client.resume()
+        if self.brokers > 1:
             await client.migrate("b2")
         async for event in client:
             self.received.append(event.attributes["n"])
@@ -70,15 +94,16 @@ def complete(app):
     return len(app.received) == app.events
 
 
-def checked(brokers=1, events=1, disconnects=0, restarts=0):
+def checked(brokers=1, events=1, disconnects=0, restarts=0, hasty=False):
     """With two brokers, the client migrates after publishing. `restarts` applies to b1."""
-    nodes = {name: Broker(brokers) for name in peers(brokers).addresses}
-    nodes["app"] = Application(brokers, events, migrates=brokers > 1)
+    nodes = {name: Broker(brokers, hasty) for name in peers(brokers).addresses}
+    nodes["app"] = Application(brokers, events, is_away=restarts > 0)
     return Network(
         nodes,
         transport="tcp",
         disconnects=disconnects,
         crashes={"b1": restarts},
+        atomic_handlers=not restarts,
         early_timeouts=0,
         always=[at_most_once],
         eventually_always=[complete],

@@ -4,6 +4,7 @@ import asyncio
 import subprocess
 import sys
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from roamcheck.server.broker import Client
 
@@ -27,7 +28,8 @@ async def main():
 
 
 if __name__ == "__main__":
-    serve = [sys.executable, "-m", "roamcheck", "serve", "mft-pubsub-r"]
+    data = TemporaryDirectory()
+    serve = [sys.executable, "-m", "roamcheck", "serve", "--data", data.name, "mft-pubsub-r"]
     processes = [subprocess.Popen([*serve, name, "--peers", PEERS]) for name in BROKERS]
     try:
         asyncio.run(main())

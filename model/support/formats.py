@@ -52,6 +52,7 @@ EVALUATION: Final = "roamcheck-evaluation/1"
 DATABASE: Final = "roamcheck-database/1"
 CHECKPOINT: Final = "roamcheck-checkpoint 1"
 FRONTIER: Final = "roamcheck-frontier 2"
+BROKER_DATA: Final = "roamcheck-broker-data/1"
 MARKERS: Final = (
     SCENARIO,
     TRACE,
@@ -66,6 +67,7 @@ MARKERS: Final = (
     DATABASE,
     CHECKPOINT,
     FRONTIER,
+    BROKER_DATA,
 )
 
 SCENARIO_MANIFEST: Final = "scenario.toml"  # the file that names the model in a folder of logs

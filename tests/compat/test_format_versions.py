@@ -237,7 +237,7 @@ def test_paired_costs_keep_their_marker_and_keys():
 
 
 @pytest.mark.parametrize("version", ["broker/1", "broker/2"])
-def test_broker_answers_a_recorded_client_as_the_first_broker_did(version):
+def test_broker_answers_a_recorded_client_as_the_first_broker_did(version, tmp_path):
     """The client subscribes, publishes an event, and receives it."""
     lines = [line.split(b" ", 1) for line in sample(version).read_bytes().splitlines(True)]
     requests = [line for sender, line in lines if sender == b"client"]
@@ -245,7 +245,7 @@ def test_broker_answers_a_recorded_client_as_the_first_broker_did(version):
 
     async def converse(listener):
         host, port = listener.getsockname()
-        broker = BrokerService("b1", parse_tree({"b1": f"{host}:{port}"}), None, print)
+        broker = BrokerService("b1", parse_tree({"b1": f"{host}:{port}"}), None, print, tmp_path)
         serving = asyncio.create_task(broker.serve(listener))
         reader, writer = await asyncio.open_connection(host, port)
         # How many acknowledgements are sent, and when, depends on timing.

@@ -45,6 +45,15 @@ class Brokers:
         with suppress(asyncio.CancelledError):
             await self.tasks.pop(name)
 
+    def delete_data(self, name):
+        for path in self.path.with_suffix(".data").glob(f"{name}.*"):
+            path.unlink()
+
+    def pass_seconds(self, count, *names):
+        for _ in range(count):
+            for name in names or self.tasks:
+                self.services[name].on_second()
+
     async def client(self, broker, *filters, **options):
         self.clients.append(client := Client(self.path, broker, **options))
         for content_filter in filters:

@@ -75,6 +75,7 @@ MODEL_OPTIONS = ("protocol", "readings", "reading", "mutant", "given", "stubs", 
 @STUBS
 @SECRET_FILE
 @click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
+@click.option("--data", metavar="DIR", help="A broker's data (default: beside the peers file).")
 @common_options
 def serve(
     name: str,
@@ -88,6 +89,7 @@ def serve(
     stubs: bool,
     secret_file: str | None,
     log: str | None,
+    data: str | None,
     json_to: str | None,
 ) -> None:
     """Run one NODE of a MODEL until it is interrupted.
@@ -104,9 +106,10 @@ def serve(
     lines = report.JsonLines(json_to)
     # This protocol name selects a standalone broker for applications, instead of a model's node.
     if name == REPAIRED:
-        serve_broker(node, peers, secret_file, lines)
+        serve_broker(node, peers, secret_file, data, lines)
         return
     try:
+        reject_options(["data"], f"applies only to an {REPAIRED} broker")
         options = {"protocol": protocol, "readings": readings, "reading": reading}
         system = load_target(name, options, given).on_sockets()
         warn_of_params(system)
@@ -141,7 +144,7 @@ def serve(
 
 
 def serve_broker(
-    name: str, peers_file: str, secret_file: str | None, lines: report.JsonLines
+    name: str, peers_file: str, secret_file: str | None, data: str | None, lines: report.JsonLines
 ) -> None:
     """Run the broker `name` until it is interrupted. Exits with code 2 on bad input."""
     try:
@@ -152,14 +155,16 @@ def serve_broker(
         for address in peers.addresses.values():  # the broker also dials its parent
             require_secret(address, secret)
         listener = open_listener((host, port), secret)
+        click.get_current_context().call_on_close(listener.close)
+        service = BrokerService(
+            name, peers, secret, lambda text: report.warn(f"{name}: {text}"), data
+        )
         lines.add({"node": name, "at": [host, port]})
         lines.close()
     except RoamcheckError as error:
         lines.add({"name": REPAIRED, "error": str(error)})
         sys.exit(refuse(error))
-    service = BrokerService(name, peers, secret, lambda text: report.warn(f"{name}: {text}"))
-    with listener:
-        serve_until_signal(service.serve(listener), name, (host, port), lines.quiet)
+    serve_until_signal(service.serve(listener), name, (host, port), lines.quiet)
 
 
 def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:

@@ -1,8 +1,4 @@
-"""Queue one subscriber's events within a bounded amount of memory.
-
-On overflow the oldest events are dropped. The subscriber then gets a loss report, whose payload is
-their number.
-"""
+"""Queue one subscriber's events, and drop the oldest if the queue must not grow."""
 
 from __future__ import annotations
 
@@ -18,37 +14,43 @@ MAX_QUEUED_BYTES = 1 << 26
 
 
 class Backlog:
-    """A FIFO queue. On overflow, a loss report takes the place of the oldest events."""
+    """A FIFO queue that knows its size."""
 
     def __init__(self) -> None:
         self.events = deque[EventId]()
-        self.size = self.dropped = 0  # bytes queued; events lost since the last report
+        self.size = 0  # in bytes
 
-    def __bool__(self) -> bool:
-        return bool(self.events or self.dropped)
+    def __len__(self) -> int:
+        return len(self.events)
+
+    @property
+    def is_overfull(self) -> bool:
+        """Whether the queue is beyond its limits. A loss report at its head takes no place."""
+        has_report = bool(self.events) and content.is_loss_report(self.events[0])
+        return len(self.events) - has_report > MAX_QUEUED_EVENTS or self.size > MAX_QUEUED_BYTES
 
     def append(self, event: EventId) -> None:
-        """Add an event, and drop the oldest events while the queue exceeds its limits.
-
-        A dropped loss report counts as all the events that it reported.
-        """
         self.events.append(event)
         self.size += len(event)
-        while len(self.events) > MAX_QUEUED_EVENTS or self.size > MAX_QUEUED_BYTES:
-            oldest = self.events.popleft()
-            self.size -= len(oldest)
-            is_report = content.is_loss_report(oldest)
-            self.dropped += content.decode_event(oldest).payload if is_report else 1
 
     def pop(self) -> EventId:
-        """Remove and return the loss report if there is one, else the oldest event."""
-        if self.dropped:
-            count, self.dropped = self.dropped, 0
-            return content.loss_report(count)
         self.size -= len(self.events[0])
         return self.events.popleft()
 
     def drain(self) -> Iterator[EventId]:
-        """Remove and yield everything, in the order of `pop`."""
-        while self:
+        while self.events:
             yield self.pop()
+
+    def trim(self, at_least: int = 0) -> list[EventId]:
+        """Drop and return the oldest events, until the queue fits and `at_least` have gone.
+
+        A loss report takes their place. A dropped report counts as the events that it reported.
+        """
+        dropped: list[EventId] = []
+        while self.events and (self.is_overfull or len(dropped) < at_least):
+            dropped.append(self.pop())
+        if dropped:
+            report = content.loss_report(sum(map(content.events_in, dropped)))
+            self.events.appendleft(report)
+            self.size += len(report)
+        return dropped

@@ -42,10 +42,15 @@ class BrokerError(RoamcheckError, ConnectionError):
 
 
 class EventsLost(RoamcheckError):
-    """A full queue dropped `count` events. The client remains usable."""
+    """Events for this client were lost. The client remains usable.
+
+    `count` is the number that a full queue has dropped. It is 0 if the number is unknown, because
+    a broker's data was deleted or the client has expired.
+    """
 
     def __init__(self, count: int) -> None:
-        super().__init__(f"queue overflow: {count:,} events were dropped")
+        unknown = "events may be lost: a broker's data was deleted, or this client had expired"
+        super().__init__(f"queue overflow: {count:,} events were dropped" if count else unknown)
         self.count = count
 
 
@@ -55,7 +60,7 @@ class Client:
     Args:
         peers: The path of the peers file, which has the brokers' addresses.
         broker: The name of the broker to connect to.
-        name: With a name, the subscriptions outlast the process.
+        name: With a name, the filters and queued events outlast the process.
         secret_file: The path of the file with the brokers' secret.
         timeout: Every call except `receive` raises BrokerError after waiting this many seconds.
     """
@@ -105,7 +110,7 @@ class Client:
         self._session.send(Pub(event))
 
     async def flush(self) -> None:
-        """Wait until a broker has every published event in memory; it may not be delivered yet."""
+        """Wait until a broker has stored every published event; it may not be delivered yet."""
         async with self._deadline("published events are unconfirmed"):
             await self._until(lambda: not self._session.has_unconfirmed_events())
 
@@ -113,6 +118,8 @@ class Client:
         """Add a filter. Unless disconnected, wait until every reachable broker applies it."""
         text = content.encode_filter(content_filter)
         state = self._session.state
+        if self._session.disowned:
+            self._session.disowned.discard(text)
         if text not in state.wants:
             if len(state.wants) >= MAX_FILTERS:
                 raise UsageError(f"a client may have {MAX_FILTERS:,} filters")
@@ -125,18 +132,23 @@ class Client:
         Events that were matched earlier still arrive.
         """
         text = content.encode_filter(content_filter)
-        if text not in self._session.state.wants:
+        if self._session.disowned is not None:  # an earlier run may have had it
+            self._session.disowned.add(text)
+        elif text not in self._session.state.wants:
             raise UsageError(f"not subscribed to {text}")
         self._session.apply(clients.unsubscribe(self._session.state, text, RULES))
         await self._synchronize()
 
     async def receive(self) -> Event:
-        """Wait for the next event; safe to cancel. Raises EventsLost after a queue overflow."""
-        inbox = self._session.inbox
-        await self._until(lambda: inbox)
-        event = content.decode_event(text := inbox.pop())
+        """Wait for the next event; safe to cancel. Raises EventsLost in place of lost ones."""
+        session = self._session
+        # An application that blocks between two events would never let the heartbeat run.
+        while session.link and session.link.is_heartbeat_overdue:
+            await asyncio.sleep(0)
+        await self._until(lambda: session.inbox.events)
+        event = content.decode_event(text := session.take())
         if content.is_loss_report(text):
-            raise EventsLost(event.payload)
+            raise EventsLost(0 if event.id.startswith(content.UNCOUNTED) else event.payload)
         return event
 
     async def migrate(self, broker: str, replay: bool = True) -> None:
@@ -249,10 +261,8 @@ class Client:
         address = self._peers.address(self.broker)
         while not self._error:
             link = self._attempt = AcknowledgedLink(self._session, self.broker)
-            filters = len(self._session.state.wants)
-            await link.dial(
-                address, self._secret, hello=self.name, session=self._id, filters=filters
-            )
+            pause = {} if self._session.pause is None else {"paused": self._session.pause}
+            await link.dial(address, self._secret, hello=self.name, session=self._id, **pause)
             self._dial_failure = link.dial_failure
             await link.closed.wait()
             self._error = link.error

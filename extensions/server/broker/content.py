@@ -8,6 +8,7 @@ table, and an event is freed with the last message or queue that holds it.
 from __future__ import annotations
 
 import json
+import re
 import secrets
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
@@ -32,6 +33,8 @@ MAX_PAYLOAD_DEPTH = 32
 MAX_ID_LENGTH = 64
 MAX_INTEGER = 2**63 - 1  # of a count or a sequence number
 LOSS_SUFFIX = ',"lost"]'
+UNCOUNTED = "uncounted-"  # begins the ID of a loss report whose number is only a placeholder
+UNNAMED = re.compile(r"client-[0-9a-f]{16}")  # the name of a client that was given none
 
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 parse_prefix = json.JSONDecoder().raw_decode
@@ -99,6 +102,16 @@ def validated_attributes(text: str) -> filters.Attributes:
 def loss_report(count: int) -> EventId:
     """Return a notice of `count` dropped events, which is routed like an event."""
     return EventId(to_json([secrets.token_hex(8), {}, min(count, MAX_INTEGER), "lost"]))
+
+
+def uncounted_loss_report(cause: str) -> EventId:
+    """Return a notice that events may be lost. Those with one `cause` count as duplicates."""
+    return EventId(to_json([UNCOUNTED + cause, {}, 1, "lost"]))
+
+
+def events_in(text: str) -> int:
+    """Return 1 for an event, and for a loss report the number that it reports."""
+    return int(decode_event(text).payload) if is_loss_report(text) else 1
 
 
 def is_loss_report(text: str) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ class Peers:
 
     addresses: dict[str, Address]
     parents: dict[str, str]
+    data: Path = Path("peers.data")  # the default folder of the brokers' data
 
     def address(self, broker: str) -> Address:
         """Return where `broker` listens. Raises UsageError."""
@@ -35,7 +36,8 @@ class Peers:
 
 def read_peers(path: str | Path) -> Peers:
     """Read and validate a peers file. Raises UsageError."""
-    return read_peers_file(path, parse_tree)
+    peers = read_peers_file(path, parse_tree)
+    return replace(peers, data=Path(path).absolute().with_name(f"{Path(path).stem}.data"))
 
 
 def parse_tree(table: dict[str, Any]) -> Peers:

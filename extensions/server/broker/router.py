@@ -1,21 +1,23 @@
 """Make a real broker's routing decisions with `BrokerNode`, the code that is model-checked.
 
-Events that wait for an absent subscriber are kept outside that node, in a bounded `Backlog`.
+Events that wait for an absent subscriber are kept outside that node, in a `Backlog`.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from roamcheck.spec.messages import BrokerId, EventId, Message, PubFor, SubscriberId
+from roamcheck.spec.messages import BrokerId, EventId, Message, Pub, PubFor, SubscriberId
 from roamcheck.spec.pubsub import BrokerNode, Sends
 from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.state import without_row
 
 from .backlog import Backlog
 from .content import FAMILY
+from .store import Store
 
 # A placeholder event that stands for a whole `Backlog` in a queue of the node. Those queues are
 # unbounded tuples, so real events would be copied on every append. One placeholder is enough, since
@@ -23,20 +25,29 @@ from .content import FAMILY
 BACKLOG = EventId("(backlog)")
 
 
-class BrokerRouter:
-    """A broker's protocol state, without I/O."""
+def recipients(to: str, message: Any) -> Sequence[str]:
+    """Return the subscribers for which a message to the peer `to` carries an event."""
+    if isinstance(message, PubFor):
+        return message.targets
+    return (to,) if isinstance(message, Pub) else ()
 
-    def __init__(
-        self, name: str, send: Callable[[str, Any], None], warn: Callable[[str], None]
-    ) -> None:
-        """Start a broker without links. `send(peer, message)` transmits its output."""
+
+class BrokerRouter:
+    """A broker's protocol state. It tells `store` of every event that it takes on."""
+
+    def __init__(self, name: str, send: Callable[[str, Any], None], store: Store) -> None:
+        """Start a broker from its data, without links. `send(peer, message)` takes its output."""
         state = ArrowBroker.fresh(
             BrokerId(name), neighbours=(), subscribers=(), publishers=(), parent=None
         )
-        self.node = BrokerNode(state, FAMILY)
+        self.node = BrokerNode(store.with_filters(state), FAMILY)
         self.send = send
-        self.warn = warn
+        self.store = store
         self.backlogs = defaultdict[str, Backlog](Backlog)  # undelivered events, by subscriber
+        for event, subscribers in store.load_events():
+            for subscriber in subscribers:
+                self.backlogs[subscriber].append(event)
+        self.mark_queues()
 
     @property
     def state(self) -> ArrowBroker:
@@ -53,6 +64,25 @@ class BrokerRouter:
 
     def receive(self, sender: str, message: Message) -> None:
         self.apply(*self.node.handle(sender, message))
+
+    def receive_event(self, sender: str, message: Pub | PubFor) -> list[str]:
+        """Route an event that has just arrived, and return the subscribers that it is owed to."""
+        node, sends = self.node.handle(sender, message)
+        owed = [each for to, sent in sends for each in recipients(to, sent)]
+        if node.own is not self.node.own:
+            owed += [name for name, queue in node.own.queues if queue[-1] is not BACKLOG]
+        self.store.hold(message.event, owed)
+        self.apply(node, sends)
+        return owed
+
+    def forget(self, subscriber: SubscriberId) -> None:
+        """Erase a subscriber's route, filters and queue, as if it had never been here."""
+        for event in self.backlogs.pop(subscriber, Backlog()).drain():
+            self.store.release(event, [subscriber])
+        state = self.state.with_direction(subscriber, self.state.me).with_filters(subscriber, ())
+        state = replace(state, timestamps=without_row(state.timestamps, subscriber))
+        self.node = self.node.with_own(state.without_direction(subscriber))
+        self.mark_queues()
 
     def link_down(self, peer: str, undelivered: Iterable[Message]) -> None:
         """Tell the node that `peer` is gone, and hand back what may not have reached it."""
@@ -76,17 +106,13 @@ class BrokerRouter:
             else:
                 self.send(to, message)
         if has_changed and self.state.queues:
-            self.move_queues_to_backlogs()
+            for subscriber, events in self.state.queues:
+                for event in events:
+                    if event is not BACKLOG:
+                        self.backlogs[subscriber].append(event)
+            self.mark_queues()
 
-    def move_queues_to_backlogs(self) -> None:
-        """Move the node's queued events to the backlogs, leaving the placeholder in each queue."""
-        for subscriber, events in self.state.queues:
-            backlog = self.backlogs[subscriber]
-            had_overflowed = backlog.dropped > 0
-            for event in events:
-                if event is not BACKLOG:
-                    backlog.append(event)
-            if backlog.dropped and not had_overflowed:
-                self.warn(f"queue overflow: dropping the oldest events for {subscriber}")
-        queues = tuple((subscriber, (BACKLOG,)) for subscriber, _ in self.state.queues)
+    def mark_queues(self) -> None:
+        """Give the node a queue with the placeholder for each backlog, and no other."""
+        queues = tuple((SubscriberId(name), (BACKLOG,)) for name in sorted(self.backlogs))
         self.node = self.node.with_own(replace(self.state, queues=queues))

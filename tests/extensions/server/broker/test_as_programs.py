@@ -28,3 +28,9 @@ class Starter(Program):
 
 def test_a_broker_draws_its_identifiers_without_a_stub():
     assert check(Network({"b1": Starter()})).ok
+
+
+def test_an_acknowledgement_before_the_commit_loses_an_event():
+    check(load(MODEL, params={"restarts": 1, "hasty": True}), first=True).assert_violated(
+        "complete"
+    )

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from roamcheck.server.broker import BrokerError, EventsLost, backlog, link
+from roamcheck.server.broker import BrokerError, link
 from support.brokers import NAMES, in_event_loop, publish, take, until
 from support.tables import sample
 
@@ -110,9 +110,7 @@ async def disturb(brokers, client, random):
 @pytest.mark.parametrize("seed", sample(range(12), rows=4))
 @pytest.mark.parametrize("crashes", [False, True])
 @in_event_loop
-async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(
-    brokers, seed, crashes, monkeypatch
-):
+async def test_random_faults_lose_and_duplicate_nothing(brokers, seed, crashes, monkeypatch):
     monkeypatch.setattr(link, "SLICE_SECONDS", 0 if seed % 2 else 1)
     brokers.start()
     random, moves = Random(seed), []
@@ -133,7 +131,7 @@ async def test_random_faults_duplicate_nothing_and_only_crashes_lose_events(
         await client.publish({}, n)
     for client in clients:
         received = []
-        while not set(received) >= set(range(120 if crashes else 0, 123)):
+        while not set(received) >= set(range(123)):
             received += await take(client, 1)
         await client.close()
         received += [event.payload async for event in client]
@@ -166,22 +164,6 @@ async def test_named_client_inherits_the_queue_and_displaces_its_namesake(broker
     await brokers.client(broker, {}, name="phone")
     with pytest.raises(BrokerError, match="another client"):
         await second.receive()
-
-
-@pytest.mark.parametrize("is_absent", [True, False], ids=["absent", "slow"])
-@in_event_loop
-async def test_overflow_is_reported_with_its_count(brokers, monkeypatch, is_absent):
-    monkeypatch.setattr(backlog, "MAX_QUEUED_EVENTS", 5)
-    brokers.start("b1")
-    subscriber = await brokers.client("b1", {})
-    if is_absent:
-        subscriber.disconnect()
-    await publish(await brokers.client("b1"), range(12))
-    await subscriber.resume()
-    with pytest.raises(EventsLost, match="7 events"):
-        await subscriber.receive()
-    assert await take(subscriber, 5) == [7, 8, 9, 10, 11]
-    assert not is_absent or "queue overflow" in brokers.warnings[0]
 
 
 @in_event_loop
@@ -218,3 +200,4 @@ async def test_delivered_events_and_departed_publishers_leave_no_state(brokers):
     await until(lambda: [end.undelivered() for end in service.links.values()] == [[]])
     assert service.router.state == before
     assert service.router.backlogs == service.probes.waves == service.downstream == {}
+    assert (service.store.owed, service.store.rows, service.store.size) == ({}, {}, 0)

@@ -1,11 +1,13 @@
 """Brokers as processes: the example, its model, and SIGKILL."""
 
+import asyncio
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+from random import Random
 
-from support.brokers import NAMES, Brokers, in_event_loop, publish, take
+from support.brokers import NAMES, Brokers, in_event_loop, take
 from support.commands import roamcheck
 
 EXAMPLE = Path(__file__).parents[4] / "examples" / "brokers" / "migrating.py"
@@ -27,22 +29,48 @@ def test_configuration_of_the_example_passes_check():
 
 
 @in_event_loop
-async def test_delivery_resumes_after_each_broker_is_killed_and_restarted(brokers, monkeypatch):
+async def test_every_flushed_event_arrives_once_although_brokers_are_killed(brokers, monkeypatch):
     monkeypatch.setenv("ROAMCHECK_SECRET", "s" * 16)
     serve = [sys.executable, "-m", "roamcheck", "serve", "--peers", brokers.path, "mft-pubsub-r"]
     processes = {name: subprocess.Popen([*serve, name]) for name in NAMES}
+    random = Random(225)
+    published = []
+
+    async def publish_and_roam(client, random):
+        """Publish, move and stay away until the last broker has been killed."""
+        while not killing.done():
+            for _ in range(random.randrange(1, 40)):
+                published.append(number := len(published))
+                await client.publish({}, number)
+            await client.flush()
+            if random.random() < 0.3:
+                client.disconnect()
+                await asyncio.sleep(random.random() / 5)
+                await client.migrate(random.choice(NAMES))
+            await asyncio.sleep(random.random() / 50)
+
+    async def kill():
+        for _ in range(8):
+            await asyncio.sleep(random.random())
+            for victim in random.sample(NAMES, random.choice([1, 1, 2, 3])):
+                processes[victim].kill()
+                processes[victim].wait()
+                processes[victim] = subprocess.Popen([*serve, victim])
+            await watcher.wait_for_brokers()
+
     try:
+        watcher = await brokers.client("b2")
         clients = [await brokers.client(name, {}) for name in NAMES]
-        for victim in NAMES:
-            processes[victim].kill()
-            processes[victim].wait()
-            processes[victim] = subprocess.Popen([*serve, victim])
-            for client in clients:
-                await client.wait_for_brokers()
-            for n, client in enumerate(clients):
-                await publish(client, [[victim, n]])
-            for client in clients:
-                assert sorted(await take(client, 3)) == [[victim, n] for n in range(3)]
+        away = await brokers.client("b3", {}, name="away")
+        for client in (*clients, away):
+            await client.wait_for_brokers()
+        await away.close()
+        killing = asyncio.create_task(kill())
+        await asyncio.gather(killing, *(publish_and_roam(c, Random(c.broker)) for c in clients))
+        for client in (*clients, await brokers.client("b1", name="away")):
+            assert sorted(await take(client, len(published))) == published
+            await client.wait_for_brokers()
+            assert not client._session.inbox
     finally:
         for process in processes.values():
             process.terminate()

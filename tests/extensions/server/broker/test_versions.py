@@ -93,22 +93,10 @@ async def test_a_successor_whose_clock_is_behind_gets_its_filters(brokers, monke
     successor = await brokers.client("b3", B, name="phone")
     first_link = brokers.services["b3"].links["phone"]
     brokers.start("b2")
-    await until(lambda: filters_at(brokers, "b1") == [B])
+    await until(lambda: filters_at(brokers, "b1") == [A, B])
     assert first_link.closed.is_set()
     await (await brokers.client("b1")).publish(B, "wanted")
     assert await take(successor, 1) == ["wanted"]
-
-
-@in_event_loop
-async def test_a_new_list_of_filters_gets_no_earlier_events(brokers):
-    brokers.start("b1", "b2")  # both keep their events, since b3 is missing
-    await until(lambda: "b2" in brokers.services["b1"].links)
-    sensor = await brokers.client("b1")
-    await sensor.publish(A, "early")
-    await sensor.flush()
-    phone = await brokers.client("b2", A, B, name="phone")
-    await sensor.publish(A, "late")
-    assert await take(phone, 1) == ["late"]
 
 
 @in_event_loop

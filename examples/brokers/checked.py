@@ -6,7 +6,7 @@ while it keeps them. `--set restarts=1 --set hasty=true` shows why the commit mu
 
 import socket
 
-from roamcheck import Network, Program
+from roamcheck import ALL, Network, Program
 from roamcheck.server.broker import Client
 from roamcheck.server.broker.peers import Peers
 from roamcheck.server.broker.service import BrokerService
@@ -22,6 +22,7 @@ def peers(count):
 class Process(Program):
     overlaps = 0
     patient = True
+    tcp_segment = ALL  # `wire.py` joins short reads, which its own tests cover
     horizon = 0.5  # excludes the heartbeats
     stubs = {
         "roamcheck.server.broker.link.monotonic": lambda node: 0,  # only measures a time slice
@@ -45,7 +46,7 @@ class HastyService(BrokerService):
         super().on_progress()
 
     def may_send(self):
-        return True
+        return self.store.has_filters(self.router.state) or self.commit()
 
 
 class Broker(Process):

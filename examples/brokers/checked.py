@@ -1,7 +1,11 @@
 """The broker and its client as programs: the code that `roamcheck serve` runs, unmodified.
 
-One client subscribes and publishes. It must get each of its events once, also if the broker crashes
-while it keeps them. `--set restarts=1 --set hasty=true` shows why the commit must come first.
+One client subscribes and publishes. It must get each of its events once.
+
+    roamcheck check examples/brokers/checked.py --set away=true --deviations 1
+
+With `away`, only the broker has the event, and it may crash between any two of its writes and
+sends. Add `--set hasty=true` to see that the commit must precede the acknowledgement.
 """
 
 import socket
@@ -95,16 +99,16 @@ def complete(app):
     return len(app.received) == app.events
 
 
-def checked(brokers=1, events=1, disconnects=0, restarts=0, hasty=False):
+def checked(brokers=1, events=1, disconnects=0, restarts=0, away=False, hasty=False):
     """With two brokers, the client migrates after publishing. `restarts` applies to b1."""
     nodes = {name: Broker(brokers, hasty) for name in peers(brokers).addresses}
-    nodes["app"] = Application(brokers, events, is_away=restarts > 0)
+    nodes["app"] = Application(brokers, events, is_away=away)
     return Network(
         nodes,
         transport="tcp",
         disconnects=disconnects,
-        crashes={"b1": restarts},
-        atomic_handlers=not restarts,
+        crashes={"b1": max(restarts, int(away))},
+        atomic_handlers=not away,
         early_timeouts=0,
         always=[at_most_once],
         eventually_always=[complete],

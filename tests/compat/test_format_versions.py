@@ -71,6 +71,7 @@ FILES = {
     "frontier 2": "c5a61bd/frontier/checkpoint.json",
     "broker/1": "633964c/connection.txt",
     "broker/2": "listed-filters/connection.txt",
+    "broker-data/1": "stored-queues/b1.sqlite",
 }
 
 
@@ -234,6 +235,14 @@ def test_paired_costs_keep_their_marker_and_keys():
     assert new["format"] == old["format"]
     # The keys under "dropped" depend on the runs that were drawn.
     assert {path for path in key_paths(old) if "dropped" not in path[:-1]} <= key_paths(new)
+
+
+def test_broker_starts_with_the_filters_and_queues_that_it_has_stored(tmp_path):
+    (tmp_path / "b1.sqlite").write_bytes(sample("broker-data/1").read_bytes())
+    broker = BrokerService("b1", parse_tree({"b1": "127.0.0.1:7001"}), None, print, tmp_path)
+    broker.store.db.close()
+    assert broker.router.state.filters("phone") == ('{"topic":"heat"}',)
+    assert [json.loads(event)[2] for event in broker.router.backlogs["phone"].events] == [0, 1]
 
 
 @pytest.mark.parametrize("version", ["broker/1", "broker/2"])

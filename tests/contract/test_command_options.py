@@ -40,7 +40,7 @@ VALUES = examples(f"""
     --protocols aodv --step 1 --interactive --to mermaid --model MODEL --of MODEL --trace run.jsonl
     --port 1 --no-browser --spread 9ms --fault delay=1ms --peers PEERS --tasks --for 9
     --timeout 0.000001 --audit 9 --strict --stubs --secret-file SECRET --html report.html
-    --accept vacuous --overlapping-filters
+    --accept vacuous --overlapping-filters --data data
     --steps-only --pages --variant alg6 --example cafe --plot plot.svg --all-scenarios
     --seconds 9 --verbose --help-all
 """)
@@ -168,7 +168,7 @@ FORMS = [
     *forms_for_both_inputs(
         "serve MODEL b1 --peers PEERS",
         required="peers",
-        refused="stubs",
+        refused="stubs data",
         reaches={f"{COMMAND}.serve.make_node": "set secret-file", NODES: PROTOCOL},
     ),
     Form(

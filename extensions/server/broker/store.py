@@ -11,7 +11,7 @@ import json
 import secrets
 import sqlite3
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from roamcheck.model.support.format_versions import newer_version_problem
@@ -49,20 +49,25 @@ class Store:
         self.changed: dict[EventId, None] = {}
         self.versions: tuple[tuple[SubscriberId, Timestamp], ...] = ()  # as in the file
         self.new_facts: dict[str, str] = {}
-        try:
+        with self.refusing_errors():
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             self.path.touch(mode=0o600)  # SQLite gives its log the same mode
-            with ExitStack() as undo:
-                self.db = sqlite3.connect(self.path, timeout=1, check_same_thread=False)
-                undo.callback(self.db.close)
-                self.facts = self.claim(broker)
-                undo.pop_all()
+            self.db = sqlite3.connect(self.path, timeout=1, check_same_thread=False)
+            self.facts = self.claim(broker)
+
+    @contextmanager
+    def refusing_errors(self) -> Iterator[None]:
+        """Close the file, and raise UsageError, if it cannot be opened or read within the block."""
+        try:
+            yield
         except (OSError, ValueError, sqlite3.Error) as error:
+            if hasattr(self, "db"):
+                self.db.close()
             reason = getattr(error, "strerror", None) or error
             if getattr(error, "sqlite_errorname", "") == "SQLITE_BUSY":
                 reason = "another process is using it"
-            place = printable(str(self.path))
-            raise UsageError(f"{place}: cannot hold the data of {broker}: {reason}") from None
+            text = f"{self.path}: cannot hold the data of {self.path.stem}: {reason}"
+            raise UsageError(printable(text)) from None
 
     def claim(self, broker: str) -> dict[str, str]:
         """Lock the file for good, and return its facts. Raises ValueError if it is not ours."""

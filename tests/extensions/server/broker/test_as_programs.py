@@ -30,7 +30,8 @@ def test_a_broker_draws_its_identifiers_without_a_stub():
     assert check(Network({"b1": Starter()})).ok
 
 
-def test_an_acknowledgement_before_the_commit_loses_an_event():
-    check(load(MODEL, params={"restarts": 1, "hasty": True}), first=True).assert_violated(
-        "complete"
-    )
+@pytest.mark.slow
+@pytest.mark.parametrize("hasty", [False, True])
+def test_only_an_acknowledgement_before_the_commit_loses_an_event(hasty):
+    result = check(load(MODEL, params={"away": True, "hasty": hasty}), deviations=1, first=True)
+    assert (result.ok, result["complete"].failed) == (not hasty, hasty)

@@ -31,8 +31,11 @@ TABLES = (
     # Apart from `events`, so that one subscriber's acknowledgement does not rewrite a large event.
     "owed (id INTEGER PRIMARY KEY, subscribers TEXT)",
 )
+JOURNAL_BYTES = 1 << 20
 # FULL waits for the disk at each commit, so that an event survives a power cut too.
-SETTINGS = ("journal_mode = WAL", "synchronous = FULL", "secure_delete = OFF")
+SETTINGS = ("synchronous = FULL", "secure_delete = OFF", f"journal_size_limit = {JOURNAL_BYTES}")
+MAX_PAGES_WITH_LOG = 200  # of 4 kB
+SMALL_COMMIT = 128  # the deletion of so many events fits into JOURNAL_BYTES
 COPY_BYTES = 256  # roughly the memory that an event takes for each subscriber, beside its text
 
 
@@ -49,6 +52,7 @@ class Store:
         self.changed: dict[EventId, None] = {}
         self.versions: tuple[tuple[SubscriberId, Timestamp], ...] = ()  # as in the file
         self.new_facts: dict[str, str] = {}
+        self.journal = ""
         with self.refusing_errors():
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             self.path.touch(mode=0o600)  # SQLite gives its log the same mode
@@ -86,12 +90,32 @@ class Store:
             raise ValueError(f"it belongs to {facts['broker']}")
         for setting in SETTINGS:
             db.execute(f"PRAGMA {setting}")
+        self.choose_journal()
         with db:  # an existing file is written too, so that a read-only one is refused now
             db.execute("BEGIN EXCLUSIVE")
             for table in TABLES:
                 db.execute(f"CREATE TABLE IF NOT EXISTS {table}")
             db.executemany("REPLACE INTO facts VALUES (?, ?)", facts.items())
         return facts
+
+    def choose_journal(self) -> None:
+        """Use a write-ahead log while the file is small, and a rollback journal once it is large.
+
+        The log commits faster. But on a full disk it cannot even record a deletion, so a queue that
+        had filled the disk could never free it. The journal deletes in place, in space that
+        is set aside for it now.
+        """
+        (pages,) = self.db.execute("PRAGMA page_count").fetchone()
+        journal = "WAL" if pages <= MAX_PAGES_WITH_LOG else "PERSIST"
+        if journal != self.journal:
+            self.db.execute(f"PRAGMA journal_mode = {journal}").fetchall()
+            self.journal = journal
+            if journal == "PERSIST":
+                path = Path(f"{self.path}-journal")
+                with suppress(OSError):  # the disk is full already
+                    path.touch(mode=0o600)
+                    with path.open("ab") as file:
+                        file.write(bytes(max(0, JOURNAL_BYTES - file.tell())))
 
     def with_filters(self, state: ArrowBroker) -> ArrowBroker:
         """Return a new broker's `state` with the stored subscribers, none of which has a route."""
@@ -144,20 +168,22 @@ class Store:
     def commit(self, state: ArrowBroker, grows: bool = True) -> None:
         """Write all changes in one transaction. Raises sqlite3.Error, and then keeps them.
 
-        Unless `grows`, new events are left out, so that the rest may fit on a full disk.
+        Unless `grows`, write only what may fit on a full disk: the filters, and a few changes that
+        add no event. Loss reports come first, so that no event is dropped without one.
         """
-        if not (self.changed or self.new_facts) and self.has_filters(state):
+        due = [*self.changed]
+        if not grows:
+            stored = (event for event in due if event in self.rows)
+            due = [*dict.fromkeys([*filter(is_loss_report, due), *stored])][:SMALL_COMMIT]
+        if not (due or self.new_facts) and self.has_filters(state):
             return
-        gone = [event for event in self.changed if event in self.rows and event not in self.owed]
-        kept = [event for event in self.changed if event in self.owed]
-        new = [event for event in kept if event not in self.rows]
-        postponed = {} if grows else {event: None for event in new if not is_loss_report(event)}
-        added = {e: row for row, e in enumerate(new, self.last_row + 1) if e not in postponed}
-        owed = [
-            (added.get(event) or self.rows[event], " ".join(self.owed[event]))
-            for event in kept
-            if event not in postponed
-        ]
+        if grows:
+            self.choose_journal()
+        gone = [event for event in due if event in self.rows and event not in self.owed]
+        kept = [event for event in due if event in self.owed]
+        new = (event for event in kept if event not in self.rows)
+        added = {event: row for row, event in enumerate(new, self.last_row + 1)}
+        owed = [(added.get(e) or self.rows[e], " ".join(self.owed[e])) for e in kept]
         with self.db as db:
             for table in ("events", "owed"):
                 db.executemany(f"DELETE FROM {table} WHERE id = ?", [(self.rows[e],) for e in gone])
@@ -169,8 +195,10 @@ class Store:
         for event in gone:
             del self.rows[event]
         self.rows |= added
-        self.last_row += len(new)
-        self.changed, self.new_facts, self.versions = postponed, {}, state.timestamps
+        self.last_row += len(added)
+        for event in due:
+            del self.changed[event]
+        self.new_facts, self.versions = {}, state.timestamps
 
     def write_filters(self, state: ArrowBroker) -> None:
         before, after = {*self.versions}, {*state.timestamps}

@@ -2,7 +2,7 @@
 
 import sqlite3
 import stat
-from contextlib import closing
+from contextlib import closing, suppress
 from itertools import product
 
 import pytest
@@ -10,6 +10,7 @@ import pytest
 from roamcheck import UsageError
 from roamcheck.server.broker import BrokerError, EventsLost
 from roamcheck.server.broker.store import Store
+from roamcheck.spec.repaired.state import ArrowBroker
 from support.brokers import NAMES, in_event_loop, publish, take, until
 from support.commands import roamcheck
 from support.tables import sample
@@ -148,6 +149,29 @@ async def test_a_full_disk_stops_acknowledgements_but_not_deliveries(brokers):
     await publisher.flush()
     brokers.pass_seconds(1)
     assert store.path.stat().st_size < 50_000
+
+
+def test_a_queue_that_has_filled_the_disk_frees_it(tmp_path):
+    """A limit on the size of files stands in for the disk."""
+    resource = pytest.importorskip("resource")
+    store = Store(tmp_path, "b1")
+    state = store.with_filters(ArrowBroker.fresh("b1", (), (), (), None))
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (3_000_000, before[1]))
+    try:
+        with suppress(sqlite3.OperationalError):
+            for number in range(100):
+                store.hold(f"{number}{'x' * 100_000}", ["s"])
+                store.commit(state)
+        assert 20 < number < 99
+        for event in [*store.owed][:-1]:
+            store.release(event, ["s"])
+            store.commit(state, grows=False)
+        store.commit(state)
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+        store.db.close()
+    assert len(store.rows) == 1
 
 
 def test_only_the_owner_can_read_the_data(tmp_path):

@@ -102,8 +102,7 @@ class Retention:
         self.idle = {name: min(self.idle.get(name, 0) + 1, most) for name in sorted(waiting)}
         subscribed = {entry.subscriber for entry in state.routing}
         for name, seconds in [*self.idle.items()] if is_linked else ():
-            is_unnamed = bool(UNNAMED.fullmatch(name))
-            has_expired = seconds >= EXPIRY_SECONDS
+            is_unnamed, has_expired = bool(UNNAMED.fullmatch(name)), seconds >= EXPIRY_SECONDS
             if name in subscribed or name in self.router.backlogs:
                 is_over = is_unnamed and has_expired
             else:

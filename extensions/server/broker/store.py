@@ -210,6 +210,5 @@ class Store:
     def shrink(self) -> None:
         """Give the space of up to 40 MB of delivered events back to the file system."""
         with suppress(sqlite3.Error):  # the file can still use that space itself
-            if self.db.execute("PRAGMA freelist_count").fetchone()[0]:
-                self.db.executescript("PRAGMA incremental_vacuum(10000)")
+            self.db.executescript("PRAGMA incremental_vacuum(10000)")
             self.db.executescript("PRAGMA wal_checkpoint(TRUNCATE)")

@@ -227,7 +227,7 @@ def test_the_start_of_a_receiver_is_named_unless_a_datagram_came_too_early(is_la
 def test_every_form_of_a_verdict_has_one_merged_list():
     result = check(Network({name: Client(handles_a_signal) for name in "ab"}))
     line = SIGNALS.replace("client", "a, b")
-    assert result.passes_strict
+    assert [each.code for each in result.doubts] == ["idle-network"]  # a gap is no doubt
     assert result.heading()[1] == "programs a, b: overlaps=0"
     assert result.heading()[3:] == [
         "assumes:",

@@ -239,7 +239,8 @@ def test_only_what_a_property_reads_can_be_ambiguous(value, is_ambiguous, tmp_pa
 def test_a_property_is_warned_if_only_another_program_changes_its_global(tmp_path):
     body = "if self.name == 'b': LOG.append(1)"
     result = check(write(tmp_path, "LOG = []", body, "def prop(a): return not LOG"))
-    assert ["does not see how b changes LOG" in text for text in result.warnings] == [True]
+    warnings = [each for each in result.warnings if each.code != "idle-network"]
+    assert ["does not see how b changes LOG" in text for text in warnings] == [True]
 
 
 def test_harmless_keeps_a_variable_shared_and_is_named_if_it_matters(tmp_path):
@@ -286,7 +287,7 @@ def test_a_check_leaves_the_modules_as_they_were(library, tmp_path):
             registry.active -= 1
             registry.closed.append(1)
     """
-    assert check(write(tmp_path, "import registry", body)).ok
+    assert check(write(tmp_path, "import registry", body), accept="idle-network").ok
     COPIES.collect()
     gc.collect()
     assert (library.active, library.closed) == (0, [])

@@ -449,7 +449,8 @@ def test_two_peers_that_write_first_wait_for_each_other(reads_meanwhile, is_loca
     def is_expected(client):
         return client.result == ("done" if reads_meanwhile else None)
 
-    assert check(Network(nodes, transport="tcp", when_quiescent=[is_expected])).ok
+    network = Network(nodes, transport="tcp", when_quiescent=[is_expected])
+    assert check(network, accept=["idle-network"] if is_local else []).ok
 
 
 @pytest.mark.parametrize("is_copied", [False, True])

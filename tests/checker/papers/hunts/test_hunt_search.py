@@ -99,7 +99,8 @@ def test_a_hunt_finds_a_faulty_variant_unaided(change):
         ("", "", {"replay": 0, "check": 1}),
         ("--protocol mine.py --world ideal", "return i", {"replay": 0, "check": 1}),
         ("--protocol mine.py", "raise KeyError(s)", {"replay": 0, "check": 1}),
-        ("--protocol mft-pubsub-r --radio silent", "", {"replay": 0, "check": 1}),
+        # The search is offered with acknowledged links, and then finds nothing.
+        ("--protocol mft-pubsub-r --radio silent", "", {"replay": 0, "check": 1, "search": 3}),
         ("--protocol simple-routing --mutant rp16-1-l2-not-stored", "", {"check": 1}),
     ],
 )

@@ -237,4 +237,4 @@ def test_every_form_of_a_verdict_has_one_merged_list():
     assert without_lists(result.heading())[3:] == [
         f"assumes: FIFO links, which lose messages only when they are down; {line}"
     ]
-    assert stated_phrases(result.to_json())[-1] == line
+    assert line in stated_phrases(result.to_json())

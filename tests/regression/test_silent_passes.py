@@ -268,7 +268,7 @@ WAITING = """
     [
         *(
             (SILENT.format(moves=moves), words)
-            for moves in ("", "may=[LinkDown, LinkUp]")
+            for moves in ("", "may=[LinkDown, LinkUp], transport='link'")
             for words in (("check",), ("check", "--nodes=2"), HUNT, SWEEP)
         ),
         *((WAITING, words) for words in (("check",), ("check", "--deviations=1"), HUNT)),

@@ -71,7 +71,9 @@ def read_submit_args() -> SubmitArgs:
         words = iter(shlex.split(os.environ.get(VARIABLE, "")))
     except ValueError as error:
         raise UsageError(f"{VARIABLE}: {str(error).lower()}") from None
-    conf, options, passed = {}, {}, {}
+    conf = {}
+    options = {}
+    passed = {}
     for word in words:
         flag, equals, value = word.partition("=")
         if word in PASSED_SWITCHES:
@@ -92,7 +94,8 @@ def read_submit_args() -> SubmitArgs:
             raise UsageError(f"{VARIABLE}: {printable(flag)} is not supported; remove it")
     properties = conf | options  # an option wins over its property, whatever their order
     hide(properties)
-    remote, master = properties.pop("spark.remote", ""), properties.pop("spark.master", "")
+    remote = properties.pop("spark.remote", "")
+    master = properties.pop("spark.master", "")
     if remote and master:
         raise UsageError(f"{VARIABLE}: has both --master and --remote; keep one")
     return SubmitArgs(remote or master, properties, passed)

@@ -213,7 +213,8 @@ def simulate(
         # With `--mutant` (an injected bug), traces cannot be saved, so `stem` is None.
         if system.trace_files.stem is None:
             reject_options(("traces", "log"), "does not go with --mutant")
-        trace_folder, log_folder = claim_traces(traces), claim_traces(log)
+        trace_folder = claim_traces(traces)
+        log_folder = claim_traces(log)
         timing = Timing(latency=latency, notice=finds_out, moves=moves, loss=loss, most=seconds)
         with report.redirect_model_output(), report.counting("runs", runs) as progress:
             result = simulate_system(

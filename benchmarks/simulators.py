@@ -23,7 +23,7 @@ import sys
 import roamcheck
 from roamcheck.checker.support.collector import collect_rarely
 from roamcheck.checker.support.options import SamplingOptions
-from roamcheck.checker.explorer.search import search_system
+from roamcheck.checker.hunts.sampling.search import search_system
 
 collect_rarely()
 options = SamplingOptions(examples=500, max_steps=120, deviates=False)

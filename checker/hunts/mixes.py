@@ -11,8 +11,8 @@ from functools import lru_cache
 from operator import ne
 from random import Random
 
-from roamcheck.checker.explorer.mixes import DIGIT_BITS
-from roamcheck.checker.explorer.search import import_hypothesis_guide
+from roamcheck.checker.hunts.sampling.mixes import DIGIT_BITS
+from roamcheck.checker.hunts.sampling.search import import_hypothesis_guide
 
 BLOCK_EXAMPLES = 32  # the examples that Hypothesis draws for one block
 BLOCK_SEEDS = 128 * BLOCK_EXAMPLES  # drawing an example costs a few runs, so seeds share them

@@ -10,7 +10,7 @@ from roamcheck import ALL, Network, Node, check, search
 from roamcheck.app.cli.reporter import Reporter
 from roamcheck.checker.core.results import early
 from roamcheck.checker.engines import auto, handover, reference
-from roamcheck.checker.explorer import sampler
+from roamcheck.checker.hunts.sampling import sampler
 from roamcheck.checker.verdicts.recorder import PathRecorder
 from support.commands import roamcheck
 from support.endings import COMMAND, closing

@@ -15,7 +15,7 @@ from roamcheck import UsageError, probability
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.pages import exhibits, figures
 from roamcheck.app.sweeping import attach_delivery
-from roamcheck.checker.explorer.hypothesis_calls import quiet_settings
+from roamcheck.checker.hunts.sampling.hypothesis_calls import quiet_settings
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.simulator.timing import Timing
 from support.commands import roamcheck

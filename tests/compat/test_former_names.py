@@ -171,10 +171,3 @@ def test_subclass_sets_a_former_name_in_its_own_methods():
             object.__setattr__(self, "rests", False)
 
     assert (Mine(early=1).early_timeouts, Mine(early=1).terminates) == (2, False)
-
-
-def test_the_result_of_a_hunt_keeps_the_import_path_that_the_manual_gave():
-    from roamcheck.checker.explorer.hunts.result import SeedResult
-    from roamcheck.checker.hunts import result
-
-    assert SeedResult is result.SeedResult

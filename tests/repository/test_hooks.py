@@ -15,8 +15,8 @@ from types import FunctionType
 import pytest
 
 from roamcheck import Program
-from roamcheck.checker.explorer.hooks import ExplorerHooks
 from roamcheck.checker.hooks import CheckerHooks
+from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
 from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.objects.references import FreezerHooks

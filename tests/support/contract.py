@@ -14,7 +14,7 @@ MUTANT = "tr19-1-l14-no-match"
 
 # Where an option must arrive if, by design, it does not change the result.
 ENGINE = "roamcheck.checker.engines.auto.explore"
-SAMPLER = "roamcheck.checker.explorer.search.Sampler"
+SAMPLER = "roamcheck.checker.hunts.sampling.search.Sampler"
 
 VOLATILE = re.compile(
     r"""[\d.]+\ s\b | "seconds":\ ?[\d.e-]+ | \d+\.\d+$ | [\d,]+\ states/s

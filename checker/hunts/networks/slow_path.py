@@ -22,12 +22,12 @@ from typing import NamedTuple, TypeVar
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle, is_lone_program
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.explorer.hooks import ExplorerHooks
-from roamcheck.checker.explorer.monitor import INVARIANTS
-from roamcheck.checker.explorer.search import search_system
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
 from roamcheck.checker.hunts.interface import Failure, HuntRun
+from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
+from roamcheck.checker.hunts.sampling.monitor import INVARIANTS
+from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
 from roamcheck.checker.support.winding_up import shrinking

@@ -21,7 +21,7 @@ from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import NetworkSystem, unchecked_lines
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import System
-from roamcheck.checker.explorer.live_runs import sampling_of
+from roamcheck.checker.hunts.sampling.live_runs import sampling_of
 from roamcheck.checker.loader import Target
 from roamcheck.checker.shipping import ShippedTarget, ship
 from roamcheck.checker.support.forks import ForkedFunction, ProcessDiedError, may_fork_unasked

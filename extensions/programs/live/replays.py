@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
-from roamcheck.checker.explorer.known_steps import Taken
+from roamcheck.checker.hunts.sampling.known_steps import Taken
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.faults.common_clock import longest_wait, time_passed

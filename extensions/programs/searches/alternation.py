@@ -14,7 +14,7 @@ from sys import maxsize
 from roamcheck.checker.core.results.early import ViolationListener
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import System
-from roamcheck.checker.explorer.sampler import Sampler, StopSampling
+from roamcheck.checker.hunts.sampling.sampler import Sampler, StopSampling
 from roamcheck.checker.support.options import SamplingOptions
 
 from .deviations.driver import Driver

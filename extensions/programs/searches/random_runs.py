@@ -13,10 +13,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.explorer import live_runs
-from roamcheck.checker.explorer.live_runs import Ending, LiveRuns, Memory, Walk
-from roamcheck.checker.explorer.sampler import NeedsGraph, Sampler
-from roamcheck.checker.explorer.weights import Periods, Weigh, Weights
+from roamcheck.checker.hunts.sampling import live_runs
+from roamcheck.checker.hunts.sampling.live_runs import Ending, LiveRuns, Memory, Walk
+from roamcheck.checker.hunts.sampling.sampler import NeedsGraph, Sampler
+from roamcheck.checker.hunts.sampling.weights import Periods, Weigh, Weights
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError

@@ -21,8 +21,8 @@ from collections import Counter
 from collections.abc import Sequence
 from random import Random
 
-from roamcheck.checker.explorer.mixes import Planner
-from roamcheck.checker.explorer.weights import LazyWeights, Periods, constant
+from roamcheck.checker.hunts.sampling.mixes import Planner
+from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
 from roamcheck.nodes.support.overriding import override

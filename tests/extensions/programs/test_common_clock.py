@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import Network, check, load, replay
 from roamcheck.checker.core.results.replay import Execution, build_trace, enabled_steps
-from roamcheck.checker.explorer.search import search_system
+from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.nodes.errors import ReplayMismatch

@@ -8,8 +8,8 @@ from click.testing import CliRunner
 
 from roamcheck import ModelError, UsageError, check, load, replay, search
 from roamcheck.app.cli.commands.check import check as check_command
-from roamcheck.checker.explorer import sampler
-from roamcheck.checker.explorer.search import search_system
+from roamcheck.checker.hunts.sampling import sampler
+from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.programs.live.ending import SETTLING
 from roamcheck.programs.searches import interlude
 from roamcheck.programs.searches.deviations import progress

@@ -10,7 +10,7 @@ from contextlib import suppress
 import pytest
 
 from roamcheck import ModelError, Network, Program, search
-from roamcheck.checker.explorer import live_runs
+from roamcheck.checker.hunts.sampling import live_runs
 from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.following import StepFollower

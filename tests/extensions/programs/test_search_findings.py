@@ -6,8 +6,8 @@ import pytest
 
 from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.results import recorded
-from roamcheck.checker.explorer.lazy_graph import LazyGraph
-from roamcheck.checker.explorer.sampler import Sampler
+from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.hunts.sampling.sampler import Sampler
 from roamcheck.model.classes.calls import TapedCall
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs import restoring

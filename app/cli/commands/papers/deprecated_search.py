@@ -14,7 +14,7 @@ from roamcheck.app.cli.reporter import Reporter
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import given_words
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
-from roamcheck.checker.explorer import search
+from roamcheck.checker.hunts.sampling import search
 from roamcheck.checker.papers.config import split_protocol
 from roamcheck.checker.papers.enumeration.space import EnumerationBounds, ScenarioSize
 from roamcheck.checker.papers.provenance import found_with

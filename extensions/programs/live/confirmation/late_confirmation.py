@@ -13,7 +13,7 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution, build_trace
 from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
 from roamcheck.checker.counterexamples.traces.trace import Trace
-from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.hunts.sampling.sampler import RunLedger
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.programs.live.model import LiveModel

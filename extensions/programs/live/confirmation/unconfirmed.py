@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from roamcheck.checker.core.results.rebuilt import refined
 from roamcheck.checker.counterexamples.traces.elapsed import tick_seconds
-from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.hunts.sampling.sampler import RunLedger
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation
 from roamcheck.model.interface import Model, Step

@@ -28,15 +28,15 @@ from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.system import System, Uses
-from roamcheck.checker.explorer.live_runs import Ending, fails_to_start
-from roamcheck.checker.explorer.sampler import (
+from roamcheck.checker.hunts.sampling.live_runs import Ending, fails_to_start
+from roamcheck.checker.hunts.sampling.sampler import (
     NeedsGraph,
     RunLedger,
     SampledRun,
     SamplingProgress,
     StopSampling,
 )
-from roamcheck.checker.explorer.search import decisive_properties, with_discoveries
+from roamcheck.checker.hunts.sampling.search import decisive_properties, with_discoveries
 from roamcheck.checker.support.forks import WorkerDied
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.checker.verdicts.levels import Levels

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 from functools import partial
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.explorer.sampler import RunLedger
+from roamcheck.checker.hunts.sampling.sampler import RunLedger
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.unconfirmed import (

@@ -20,7 +20,7 @@ from typing import Any
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.explorer.sampler import NeedsGraph, RunLedger
+from roamcheck.checker.hunts.sampling.sampler import NeedsGraph, RunLedger
 from roamcheck.model.compiler.user_code import property_functions
 from roamcheck.model.interface import Property, State, StepKind
 from roamcheck.nodes.analysis.bytecode import nested_code

@@ -88,7 +88,7 @@ def test_hypothesis_is_imported_before_the_first_stage_forks(tmp_path, monkeypat
         imported.append(guide in sys.modules)
         raise OSError("enough")
 
-    guide = "roamcheck.checker.explorer.hypothesis_guide"
+    guide = "roamcheck.checker.hunts.sampling.hypothesis_guide"
     imported = []
     monkeypatch.delitem(sys.modules, guide, raising=False)
     monkeypatch.delattr(guide, raising=False)

@@ -10,7 +10,7 @@ from hypothesis.stateful import RuleBasedStateMachine, rule, run_state_machine_a
 
 from roamcheck import hunt, search
 
-EXAMPLES = Path(__file__).parents[3] / "examples"
+EXAMPLES = Path(__file__).parents[4] / "examples"
 SEARCHES = {
     "brokers": partial(hunt, protocol="mft-pubsub-r", brokers=2, moves=3),
     "graphs": partial(hunt, EXAMPLES / "rivals" / "rebeca.py", nodes=2),

@@ -8,8 +8,8 @@ from hypothesis.database import DirectoryBasedExampleDatabase
 from roamcheck import LATER, Network, Node, check, search
 from roamcheck.checker.core.live import known_states, networks
 from roamcheck.checker.core.live.observer import Observer
-from roamcheck.checker.explorer import live_runs
-from roamcheck.checker.explorer import search as sampling
+from roamcheck.checker.hunts.sampling import live_runs
+from roamcheck.checker.hunts.sampling import search as sampling
 from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.nodes.errors import ModelError
 from support.commands import press_ctrl_c

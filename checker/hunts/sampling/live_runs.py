@@ -28,7 +28,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.early import ViolationListener
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder, System
-from roamcheck.checker.explorer.hooks import ExplorerHooks
+from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
 from roamcheck.checker.support.options import COMPARED_STATES, SamplingOptions
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Unknown

@@ -102,7 +102,7 @@ def test_exhaustive_check_finds_every_violation_that_simulation_finds(seed):
 def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path):
     (tmp_path / "generated.py").write_text(
         "from support.random_networks import random_network\n"
-        f"network = random_network({seed}, world='real', early=float('inf'))\n"
+        f"network = random_network({seed}, world='real', early_timeouts=float('inf'))\n"
     )
     options = ["--tasks", "--times", 2, "--for", 0.15, "--json", "-"]
     done = roamcheck("run", "generated.py:network", *options, cwd=tmp_path)
@@ -111,7 +111,7 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
     assert runs
     for run in runs:
         assert run["verdict"] != "not a run of the model", run
-        assert set(run["breaches"]) <= witnessed(verdicts(seed, world="real", early=ALL))
+        assert set(run["breaches"]) <= witnessed(verdicts(seed, world="real", early_timeouts=ALL))
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_reference_memoized_and_compiled_engines_agree(seed):
 
 @pytest.mark.parametrize("seed", sample(range(SEEDS), rows=3))
 def test_partial_order_reduction_changes_no_verdict(seed, monkeypatch):
-    safety = {"at_last": (), "leads_to": (), "rests": False}
+    safety = {"eventually_always": (), "leads_to": (), "terminates": False}
     expected = verdicts(seed, **safety)
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)

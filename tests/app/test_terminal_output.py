@@ -10,7 +10,7 @@ import click
 import pytest
 from phone import Phone
 
-from roamcheck import Network, Tell, check
+from roamcheck import Inject, Network, check
 from roamcheck.app.cli.commands import check as check_command
 from roamcheck.app.cli.commands.papers import lists
 from roamcheck.app.cli.terminal import report
@@ -73,7 +73,7 @@ def test_verdict_table_describes_why_a_property_is_violated(returned, details):
         """the phone is silent"""
         return phone.rang == 0 or returned
 
-    result = check(Network({"phone": Phone()}, [], [Tell("phone", "call")], always=[silent]))
+    result = check(Network({"phone": Phone()}, [], [Inject("phone", "call")], always=[silent]))
     assert result[silent].cells()[2].startswith(details)
 
 

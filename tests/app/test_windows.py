@@ -27,12 +27,12 @@ sys.modules.update(dict.fromkeys(["fcntl", "resource", "roamcheck.native.extensi
 """
 NO_BROWSER = "import webbrowser; webbrowser.open = print\n"
 FOREIGN_TEXT = """
-from roamcheck import Network, Node, Tell
+from roamcheck import Network, Node, Inject
 class Inbox(Node):
     def __init__(self): self.got = ""
     def receive(self, sender, message): self.got = message
 def empty(n): return not n.got
-def model(): return Network({"n": Inbox()}, moves=[Tell("n", "é→東😀")], always=[empty])
+def model(): return Network({"n": Inbox()}, moves=[Inject("n", "é→東😀")], always=[empty])
 """
 
 

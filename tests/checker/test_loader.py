@@ -12,7 +12,7 @@ from support.tables import sample
 
 MODEL = """
 from dataclasses import dataclass
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 {top}
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ def small(node):
     return node.count < 5
 
 def build(messages{default}):
-    return Network(dict(node=Counter()), moves=[Tell("node", 0)] * messages, always=[small])
+    return Network(dict(node=Counter()), moves=[Inject("node", 0)] * messages, always=[small])
 """
 
 

@@ -21,7 +21,7 @@ MODEL = """
 import importlib
 from dataclasses import dataclass
 from pathlib import Path
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 HERE = Path(__file__).parent
 {top}
 
@@ -37,7 +37,8 @@ def not_seven(c):
     return c.n != 7
 
 def counter(events=1, source=None):
-    return Network(dict(c=Counter()), [], [Tell("c", i) for i in range(events)], always=[not_seven])
+    return Network(dict(c=Counter()), [], [Inject("c", i) for i in range(events)],
+        always=[not_seven])
 """
 # Each case obtains STEP = 7 in another way: (top of the module, handler, further file).
 CASES = {

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Change, ModelError, Network, Node, Tell, check, load, replay
+from roamcheck import Change, Inject, ModelError, Network, Node, check, load, replay
 
 SAMPLES = Path(__file__).parent / "samples"
 ACCEPTED = SAMPLES / "0.2.0" / "accepted.py"
@@ -83,7 +83,7 @@ def mutable(compute):
 def reader_and_writer(make_node, read, write):
     nodes = {"a": make_node(lambda _: read()), "b": make_node(lambda _: write())}
     return Network(
-        nodes, moves=[[Tell("a", "read"), Tell("b", "write")]], always=[lambda a: bool(a)]
+        nodes, moves=[[Inject("a", "read"), Inject("b", "write")]], always=[lambda a: bool(a)]
     )
 
 
@@ -100,7 +100,7 @@ def test_property_that_reads_a_cached_result_of_a_handler_is_refused():
     table = cache(lambda: {})
     node = mutable(lambda command: table().update(key=1))
     with pytest.raises(ModelError, match="depends on earlier calls"):
-        check(Network({"a": node}, moves=[Tell("a", 1)], always=[lambda a: not table()]))
+        check(Network({"a": node}, moves=[Inject("a", 1)], always=[lambda a: not table()]))
 
 
 @pytest.mark.parametrize("kind", ["UserDict", "ContextVar"])
@@ -131,7 +131,7 @@ def test_property_that_tosses_a_coin_is_refused():
 
 def test_deadline_that_has_not_come_is_a_doubt():
     node = frozen(lambda _: time.time() < 1e12)
-    network = Network({"a": node}, moves=[Tell("a", 1)], always=[lambda a: a.value is not False])
+    network = Network({"a": node}, moves=[Inject("a", 1)], always=[lambda a: a.value is not False])
     assert check(network).is_refused
 
 

@@ -148,7 +148,7 @@ def test_resume_refuses_other_options_and_an_edited_model(kind, line):
 
 INDEPENDENT = """
 from dataclasses import dataclass
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 @dataclass(frozen=True)
 class Counter:
@@ -163,7 +163,7 @@ def bounded(a0):
 def pairs():
     links = [(f"a{n}", f"b{n}") for n in range(6)]
     nodes = {name: Counter() for link in links for name in link}
-    return Network(nodes, links, [Tell(a, b) for a, b in links], always=[bounded])
+    return Network(nodes, links, [Inject(a, b) for a, b in links], always=[bounded])
 """
 
 

@@ -212,7 +212,9 @@ def changes_view(voter):
 
 @pytest.mark.parametrize("kind", [ByDecorator, ByClassTable, ByName, ByMark])
 def test_registered_method_may_resemble_a_handler(kind):
-    network = Network({"voter": kind()}, moves=[Inject("voter", "late")], at_last=[changes_view])
+    network = Network(
+        {"voter": kind()}, moves=[Inject("voter", "late")], eventually_always=[changes_view]
+    )
     assert check(network)["changes_view"].status == "holds"
 
 

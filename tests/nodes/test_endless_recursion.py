@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Inject, Network, Node, check
 
 
 class Direct(Node):
@@ -24,6 +24,6 @@ class Mutual(Node):
 
 @pytest.mark.parametrize("kind", [Direct, Mutual])
 def test_endless_recursion_is_a_violation(kind):
-    result = check(Network({"a": kind()}, moves=[Tell("a", 0)]))
+    result = check(Network({"a": kind()}, moves=[Inject("a", 0)]))
     assert result.exit_code == 1
     assert "RecursionError" in str(result["no_exception"].trace)

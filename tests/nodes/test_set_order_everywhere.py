@@ -18,7 +18,7 @@ from itertools import chain, combinations, cycle
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
-from roamcheck import Change, Network, Node, Tell
+from roamcheck import Change, Network, Node, Inject
 LOG = logging.getLogger(__name__)
 KINDS = frozenset("xyz")
 TABLE = {"x": 1, "y": 2, "z": 3}
@@ -50,7 +50,7 @@ class Subject:
 def same(a, b): return None in (a.result, b.result) or a.result == b.result
 def network():
     nodes = dict(a=Subject(frozenset(MEMBERS)), b=Subject(frozenset(MEMBERS)))
-    return Network(nodes, moves=[Tell("a", 0), Tell("b", 0)], always=[same])
+    return Network(nodes, moves=[Inject("a", 0), Inject("b", 0)], always=[same])
 """,
     "class node": """
 class Subject(Node):
@@ -62,7 +62,7 @@ class Subject(Node):
 def same(a, b): return None in (a.result, b.result) or a.result == b.result
 def network():
     nodes = dict(a=Subject(), b=Subject())
-    return Network(nodes, moves=[Tell("a", 0), Tell("b", 0)], always=[same])
+    return Network(nodes, moves=[Inject("a", 0), Inject("b", 0)], always=[same])
 """,
     "message": """
 @dataclass(frozen=True)
@@ -83,23 +83,23 @@ class Subject:
 def same(a, net): return repr(compute(a.members)) == repr(compute(net.nodes["b"].members))
 def network():
     nodes = dict.fromkeys("ab", Subject(frozenset(MEMBERS)))
-    return Network(nodes, moves=[Tell("a", 0)], always=[same])
+    return Network(nodes, moves=[Inject("a", 0)], always=[same])
 """,
     "property of class nodes": """
 class Subject(Node):
     def __init__(self): self.members = set(MEMBERS)
     def receive(self, sender, message): pass
 def same(a, b): return repr(compute(a.members)) == repr(compute(b.members))
-def network(): return Network(dict(a=Subject(), b=Subject()), moves=[Tell("a", 0)], always=[same])
+def network(): return Network(dict(a=Subject(), b=Subject()), moves=[Inject("a", 0)], always=[same])
 """,
     "move": """
 @dataclass(frozen=True)
 class Subject:
     def receive(self, sender, message): return self
-def move(ground): return Change(tells=[("a", repr(compute(ground)))])
+def move(environment): return Change(tells=[("a", repr(compute(environment)))])
 def same(a): return bool(a)
 def network():
-    return Network(dict(a=Subject()), moves=[move], ground=frozenset(MEMBERS), always=[same])
+    return Network(dict(a=Subject()), moves=[move], environment=frozenset(MEMBERS), always=[same])
 """,
 }
 EXPLORED = [
@@ -352,7 +352,7 @@ def test_stored_set_that_is_no_view_is_explored_or_located(node, check):
         f"{PRELUDE}{node}\n    def receive(self, sender, message): assert [*self.s][0] != 'x'\n"
     )
     result, file = check(
-        f"{source}def network(): return Network(dict(a=A()), moves=[Tell('a', 0)])"
+        f"{source}def network(): return Network(dict(a=A()), moves=[Inject('a', 0)])"
     )
     assert result.failure or f"{file}:{len(source.splitlines())}" in " ".join(result.warnings)
 
@@ -369,7 +369,7 @@ class A(Node):
         {}
 class B(Node):
     def receive(self, sender, message): self.got = message
-def network(): return Network(dict(a=A(defaultdict(set)), b=B()), moves=[Tell("a", "xy")])
+def network(): return Network(dict(a=A(defaultdict(set)), b=B()), moves=[Inject("a", "xy")])
 """
 SHOWS_ORDER = [
     "self.send('b', list(set(names)))",
@@ -452,7 +452,7 @@ class A(Node):
 def distinct(a): return len(set(a.taken)) == len(a.taken)
 def not_zx(a): return a.taken != "zx"
 def network():
-    moves = [Tell("a", 0), Tell("a", 1)]
+    moves = [Inject("a", 0), Inject("a", 1)]
     return Network(dict(a=A(set("xyz"))), moves=moves, always=[distinct, not_zx])
 """)
     assert (result["distinct"].status, result["not_zx"].failed) == ("holds", True)

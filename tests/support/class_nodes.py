@@ -11,7 +11,7 @@ import logging, os, pathlib, queue, random, re, socket, sys, threading, time, uu
 import weakref, zlib
 from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
 from dataclasses import dataclass, field
-from roamcheck import LATER, Crash, Network, Node, Restart, Tell
+from roamcheck import LATER, Crash, Network, Node, Restart, Inject
 """
 CRASH = "[Crash('node'), Restart('node')]"
 
@@ -53,7 +53,7 @@ def invariant({self.parameters}):
     return {self.invariant}
 def network():
     nodes = dict(node=Subject({self.argument}))
-    moves = [Tell('node', 'a'), Tell('node', 'b'), {self.moves}]
+    moves = [Inject('node', 'a'), Inject('node', 'b'), {self.moves}]
     return Network(nodes, None, moves, always=[invariant], {self.options})
 """
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, replace
 
-from roamcheck import Crash, Network, Open, Restart, Tell
+from roamcheck import Crash, Inject, Network, Open, Restart
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,7 @@ def accepted(client, server):
 def dial(retry):
     nodes = {"client": Client(retry), "server": Server()}
     moves = [[Crash("server"), Restart("server")]]
-    return Network(nodes, [], moves, always=[accepted], at_last=[connected])
+    return Network(nodes, [], moves, always=[accepted], eventually_always=[connected])
 
 
 def scripted(request, events, linked=False, before=(), after=()):
@@ -76,5 +76,5 @@ def scripted(request, events, linked=False, before=(), after=()):
         return client.events == events
 
     nodes = {"client": Scripted(request), "server": Server()}
-    moves = [[*before, Tell("client", "go"), *after]]
-    return Network(nodes, None if linked else [], moves, at_last=[has_events])
+    moves = [[*before, Inject("client", "go"), *after]]
+    return Network(nodes, None if linked else [], moves, eventually_always=[has_events])

@@ -41,4 +41,6 @@ def is_answered(client):
 def echo(gives_up=True, symmetric=False):
     clients = ("client", "other")[: 1 + symmetric]
     nodes = {"server": Server()} | {name: Client(1 if gives_up else None) for name in clients}
-    return Network(nodes, transport="tcp", at_last=[is_answered], symmetric=[clients] * symmetric)
+    return Network(
+        nodes, transport="tcp", eventually_always=[is_answered], symmetric=[clients] * symmetric
+    )

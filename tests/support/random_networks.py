@@ -14,12 +14,12 @@ from roamcheck import (
     Change,
     Close,
     Crash,
+    Inject,
     LinkDown,
     LinkUp,
     Network,
     Open,
     Restart,
-    Tell,
     Walk,
 )
 
@@ -136,15 +136,19 @@ def random_moves(rng, names, style):
         return rng.choice(style.messages)(0)
 
     def function_move(target, content):
-        def poke(ground):
-            return "done" if ground else Change(tells=style.collect([(target, content)]), ground=1)
+        def poke(environment):
+            return (
+                "done"
+                if environment
+                else Change(tells=style.collect([(target, content)]), environment=1)
+            )
 
         return poke
 
-    tell = Tell(first, message())
+    tell = Inject(first, message())
     sequences = [
         [tell],
-        [tell, Tell(second, message())],
+        [tell, Inject(second, message())],
         [Crash(second)],
         [Crash(second), Restart(second)],
         [LinkDown(first, second)],
@@ -157,7 +161,7 @@ def random_moves(rng, names, style):
         "moves": style.collect(map(style.collect, rng.sample(sequences, rng.choice([1, 1, 2])))),
         "may": style.collect(rng.choice(optional)),
         "at_most": 1,
-        "ground": 0,
+        "environment": 0,
     }
 
 
@@ -183,11 +187,11 @@ def random_properties(rng, names, process, style):
 
     return {
         "always": style.collect([condition("invariant", False)]),
-        "at_rest": style.collect([condition("quiescent", False)]),
-        "at_last": style.collect([condition("stable", False)]),
+        "when_quiescent": style.collect([condition("quiescent", False)]),
+        "eventually_always": style.collect([condition("stable", False)]),
         "sometimes": style.collect([condition("reachable", True)]),
         "leads_to": style.collect([(condition("premise", True), condition("goal", False))]),
-        "rests": True,
+        "terminates": True,
     }
 
 
@@ -209,11 +213,16 @@ def random_network(seed, style=PLAIN, **overrides):
         "links": style.collect(combinations(names, 2)),
         "order": rng.choice(["fifo", "any"]),
         "world": rng.choice(["real", "real", "ideal"]),
-        **rng.choice([{}, {}, {}, {"losses": 1}, {"duplicates": 1}, {"early": 1}]),
-        **rng.choice([{}] * 7 + [{"losses": 1, "loss_told": True}]),
+        **rng.choice([{}, {}, {}, {"losses": 1}, {"duplicates": 1}, {"early_timeouts": 1}]),
+        **rng.choice([{}] * 7 + [{"losses": 1, "return_lost": True}]),
         **random_moves(rng, names, style),
         **random_properties(rng, names, process, style),
     }
     if rng.random() < 0.15:  # without liveness, the checker takes other code paths
-        options |= {"at_rest": (), "at_last": (), "leads_to": (), "rests": False}
+        options |= {
+            "when_quiescent": (),
+            "eventually_always": (),
+            "leads_to": (),
+            "terminates": False,
+        }
     return Network(style.collect(initial), **options | overrides)

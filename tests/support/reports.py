@@ -7,7 +7,7 @@ from support.commands import roamcheck
 MODEL = """
 from dataclasses import dataclass
 
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ def counting(events=1, limit=1, note=""):
     def two(a):
         return a.count == 2
 
-    moves = [Tell("a", number) for number in range(events)]
+    moves = [Inject("a", number) for number in range(events)]
     return Network({"a": Counter()}, [], moves, always=[small], sometimes=[two])
 """
 NOTE = "it's {jobs} $\\x$ é\x1b[0m"  # special in SQL, Matplotlib and terminals

@@ -6,7 +6,7 @@ Partial-order reduction prunes them heavily, and at first learns too few depende
 from dataclasses import dataclass, replace
 from random import Random
 
-from roamcheck import ALL, LATER, Crash, LinkDown, Network, Restart, Tell
+from roamcheck import ALL, LATER, Crash, Inject, LinkDown, Network, Restart
 
 NAMES = "abcde"
 FAULTS = [
@@ -15,13 +15,13 @@ FAULTS = [
     {"order": "any", "duplicates": ALL},
     {"losses": 1},
     {"duplicates": 1},
-    {"early": 1},
+    {"early_timeouts": 1},
     {"transport": "tcp"},
-    {"at_once": [("a", "b")]},
+    {"synchronous": [("a", "b")]},
     {"moves": [[Crash("b"), Restart("b")]]},
     {"moves": [LinkDown("a", "b")]},
-    {"moves": [[Tell("a", 0), Tell("c", 1)], Tell("b", 1)]},
-    {"may": [Tell("a", 0), Tell("d", 1)], "at_most": 1},
+    {"moves": [[Inject("a", 0), Inject("c", 1)], Inject("b", 1)]},
+    {"may": [Inject("a", 0), Inject("d", 1)], "at_most": 1},
 ]
 
 
@@ -86,13 +86,13 @@ def sparse_network(seed):
         lambda a, b: (a.phase, b.phase) != (x, y),
         lambda c, d, e: not (c.flag and d.phase == x and not e.flag),
         lambda net: sum(node.flag for name, node in net.nodes.items() if name in NAMES) != 2,
-        lambda a, net: a.phase != x or len(net.under_way) != y,
+        lambda a, net: a.phase != x or len(net.in_flight) != y,
     ]
     nodes = {name: Process(seed, name) for name in NAMES}
     return Network(
         nodes | ({"monitor": LastReceiver()} if seed % 5 == 0 else {}),
         always=[rng.choice(conditions)],
-        at_rest=rng.sample(conditions, rng.randrange(3)),
+        when_quiescent=rng.sample(conditions, rng.randrange(3)),
         sometimes=[lambda d, e: (d.phase, e.phase) == (y, z)] * (seed % 2),
         **rng.choice(FAULTS),
     )

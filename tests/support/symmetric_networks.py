@@ -5,12 +5,12 @@ from functools import partial
 from random import Random
 from zlib import crc32
 
-from roamcheck import Change, Crash, LinkDown, Network, Node, Partition, Restart, Tell
+from roamcheck import Change, Crash, Inject, LinkDown, Network, Node, Partition, Restart
 
 FEATURES = (
     {},
     {"order": "any", "losses": 1},
-    {"duplicates": 1, "early": 1},
+    {"duplicates": 1, "early_timeouts": 1},
     {"crashes": 1},
     {"partitions": 1},
     {"disconnects": 1},
@@ -21,7 +21,7 @@ FEATURES = (
     {"latency": 1, "order": "any", "losses": 1, "capacity": 1},
 )
 SHAPES = (["ab"], ["ab"], ["abc"], ["ab", "cd"], ["abcde"])
-PLANTS = ("handler", "timers", "property", "net", "within", "move")
+PLANTS = ("handler", "timers", "property", "net", "constraint", "move")
 
 
 def draw(*inputs):
@@ -90,10 +90,10 @@ def core(node):
     return node if isinstance(node, Peer) else node.inner
 
 
-def visit(ground, who, special):
-    if ground:
+def visit(environment, who, special):
+    if environment:
         return "somebody has been visited"
-    return Change(ground=who, tells=[(who, (int(who.encode() == special), who))])
+    return Change(environment=who, tells=[(who, (int(who.encode() == special), who))])
 
 
 def random_properties(rng, kind, uses_net):
@@ -111,16 +111,18 @@ def random_properties(rng, kind, uses_net):
     def crowded(net):
         count = sum(core(n).phase == second for n in net.nodes.values())
         is_biased = core(net.nodes["hub"]).is_biased("net")
-        return is_biased or (count > 1 and len(net.under_way) == first)
+        return is_biased or (count > 1 and len(net.in_flight) == first)
 
     def inside(p: kind):
-        return core(p).phase != 2 or core(p).last in (None, "hub") or core(p).is_biased("within")
+        return (
+            core(p).phase != 2 or core(p).last in (None, "hub") or core(p).is_biased("constraint")
+        )
 
     return {
         "always": [pair],
-        "at_rest": [settled],
+        "when_quiescent": [settled],
         "sometimes": [crowded] * uses_net,
-        "within": inside,
+        "constraint": inside,
     }
 
 
@@ -135,17 +137,17 @@ def random_network(seed, plant=None):
         nodes |= dict.fromkeys(members, leaf)
     options = dict(FEATURES[seed % len(FEATURES)])
     options |= random_properties(rng, ObjectPeer if is_class else Peer, not is_class)
-    if plant != "within" and rng.random() < 0.7:
-        del options["within"]
+    if plant != "constraint" and rng.random() < 0.7:
+        del options["constraint"]
     if len(names) > 3:
         options.pop("partitions", None)
-    moves, extra = [Tell("hub", (0, None))], rng.randrange(6) if len(names) == 2 else None
+    moves, extra = [Inject("hub", (0, None))], rng.randrange(6) if len(names) == 2 else None
     if (plant == "move" or extra == 0) and "transport" not in options:
         bias = special if plant == "move" else None
         moves = [partial(visit, who=name, special=bias) for name in group]
-        options["ground"] = ""
+        options["environment"] = ""
     elif extra == 1:
-        moves = [Tell(name, (1, name)) for name in group]
+        moves = [Inject(name, (1, name)) for name in group]
     elif extra == 2:
         moves += [[Crash(name), Restart(name)] for name in group]
     elif extra == 3:

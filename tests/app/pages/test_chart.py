@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from roamcheck import Network, Tell, Walk, check
+from roamcheck import Inject, Network, Walk, check
 from roamcheck.app.pages.chart import Box, Chart, fit_chart, text_width
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.labels import message_labels
@@ -38,8 +38,8 @@ def dropped_burst(size):
     def delivered(a, b, c):
         return c.has_received or not a.has_sent
 
-    moves = [[Tell("a", size), Walk("c", leaves="a", joins=None), Tell("b", 0)]]
-    network = Network(dict.fromkeys("abc", Node()), moves=moves, at_rest=[delivered])
+    moves = [[Inject("a", size), Walk("c", leaves="a", joins=None), Inject("b", 0)]]
+    network = Network(dict.fromkeys("abc", Node()), moves=moves, when_quiescent=[delivered])
     return check(network).traces["delivered"]
 
 

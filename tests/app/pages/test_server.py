@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from roamcheck import Network, Tell, check, load
+from roamcheck import Inject, Network, check, load
 from roamcheck.app.pages.explorer import Explorer, file_digests
 from roamcheck.app.pages.server import serve
 from roamcheck.checker.core.results.replay import Execution, why_disabled
@@ -51,31 +51,35 @@ def marks(network, moves=0):
 
 def test_explorer_labels_a_step_into_a_livelock_as_must_fail():
     for nodes in (PLAYERS, {"a": Player("a")}):
-        network = Network(nodes, moves=[Tell("a", 0)], at_last=[lambda net: not net.under_way])
+        network = Network(
+            nodes, moves=[Inject("a", 0)], eventually_always=[lambda net: not net.in_flight]
+        )
         assert marks(network) == ["must fail"]
 
 
 def test_explorer_does_not_count_an_unfair_cycle_as_a_liveness_failure():
-    moves = [[Tell("a", 0), Tell("c", "on")]]
-    network = Network({**PLAYERS, "c": Lamp()}, moves=moves, at_last=[lambda c: c.on])
+    moves = [[Inject("a", 0), Inject("c", "on")]]
+    network = Network({**PLAYERS, "c": Lamp()}, moves=moves, eventually_always=[lambda c: c.on])
     assert marks(network) == ["safe"]
 
 
 def test_explorer_labels_no_step_safe_after_an_invariant_was_violated():
-    moves = [[Tell("a", "on"), Tell("a", "off")]]
+    moves = [[Inject("a", "on"), Inject("a", "off")]]
     network = Network({"a": Lamp()}, moves=moves, always=[lambda a: not a.on])
     assert marks(network, 1) == ["must fail"]
 
 
 def test_explorer_does_not_label_a_step_safe_if_a_state_constraint_cuts_the_search():
-    network = Network({"a": Worker()}, within=lambda a: a.tried < 3, always=[lambda a: a.tried < 9])
+    network = Network(
+        {"a": Worker()}, constraint=lambda a: a.tried < 3, always=[lambda a: a.tried < 9]
+    )
     assert marks(network) == ["no failure within bounds"]
 
 
 @contextmanager
 def serving():
     """Serve a model of which little has been searched; yield its port, its root and a client."""
-    result = check(Network({"a": Forker()}, moves=[Tell("a", "go")]), max_states=2, reduce=False)
+    result = check(Network({"a": Forker()}, moves=[Inject("a", "go")]), max_states=2, reduce=False)
     server, address = serve(result, 0)
 
     def get(path):
@@ -117,7 +121,7 @@ def test_explorer_search_reaches_states_that_require_recompiling_the_model():
 
 
 def test_explorer_lists_a_disabled_step_with_its_unmet_guard():
-    result = check(Network({"a": Lamp()}, moves=[[Tell("a", "on"), Tell("a", "off")]]))
+    result = check(Network({"a": Lamp()}, moves=[[Inject("a", "on"), Inject("a", "off")]]))
     model = result.model
     step = next(step for step in model.steps if str(step) == "tell(a, off)")
     guard = why_disabled(model, step, model.initial_states[0])

@@ -26,7 +26,7 @@ pytestmark = CLUSTER_MARKS
 COUNTER = """
 from dataclasses import dataclass
 from pathlib import Path
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 LIMIT = int(Path(__file__).with_name("limit.txt").read_text())
 
@@ -42,7 +42,7 @@ def small(c):
     return c.n <= LIMIT
 
 def counter(events=1):
-    return Network({"c": Counter()}, [], [Tell("c", i) for i in range(events)], always=[small])
+    return Network({"c": Counter()}, [], [Inject("c", i) for i in range(events)], always=[small])
 """
 # On an executor, each job announces itself in the folder `started` and sleeps until `ready`.
 SLEEPER = """
@@ -128,7 +128,7 @@ class AnyDeployment:
                 return Cell(message)
 
         def cell(value=0):
-            moves = [roamcheck.Tell("c", value)]
+            moves = [roamcheck.Inject("c", value)]
             return roamcheck.Network({"c": Cell()}, [], moves, always=[lambda c: c.value < 2])
 
         before = session_state(spark)

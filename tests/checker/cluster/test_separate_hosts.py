@@ -29,7 +29,7 @@ def is_closer(i, s, h, h_j, rules):
 protocol = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer})
 """
 MODEL = """
-from roamcheck import Network, Node, Tell
+from roamcheck import Network, Node, Inject
 
 class Bell(Node):
     def __init__(self):
@@ -40,7 +40,7 @@ class Bell(Node):
         assert self.rings < 2
 
 def model(presses=1):
-    return Network({"bell": Bell()}, [], [Tell("bell", "press") for _ in range(presses)])
+    return Network({"bell": Bell()}, [], [Inject("bell", "press") for _ in range(presses)])
 """
 # The command, with less patience for a cluster that has no executor.
 IMPATIENT = """

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import pytest
 
 import roamcheck
-from roamcheck import Network, Tell
+from roamcheck import Inject, Network
 from roamcheck.checker.core.loading import watchdog
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import memory
@@ -50,11 +50,11 @@ def stuck(a):
 
 
 def network(message, invariant=fine):
-    return Network({"a": Node()}, [], [Tell("a", message)], always=[invariant])
+    return Network({"a": Node()}, [], [Inject("a", message)], always=[invariant])
 
 
 def counter():
-    return Network({"a": Node()}, [], may=[Tell("a", "count")], always=[fine])
+    return Network({"a": Node()}, [], may=[Inject("a", "count")], always=[fine])
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import pytest
 
 import roamcheck
-from roamcheck import Crash, Network, Node, Restart, Tell
+from roamcheck import Crash, Inject, Network, Node, Restart
 from roamcheck.checker.distributed_search import engine
 from roamcheck.nodes.errors import EngineSetupError, ModelError
 from roamcheck.nodes.guards.barrier import as_callback
@@ -17,7 +17,7 @@ from support.local_cluster import PicklingCluster, comparable_result
 each_engine = pytest.mark.parametrize("name", ["tabled", "spark"])
 STOP = object()
 TEMPLATE = """
-from roamcheck import Network, Node, Tell
+from roamcheck import Network, Node, Inject
 {top}
 
 class Counter(Node):
@@ -32,7 +32,7 @@ class Counter(Node):
         self.n = min(self.n + 1, 6)
 
 def network():
-    moves = [Tell("a", "common"), Tell("a", "rare"), Tell("a", "usual")]
+    moves = [Inject("a", "common"), Inject("a", "rare"), Inject("a", "usual")]
     return Network(dict(a=Counter()), may=moves, always=[lambda a: a.n < 9])
 """
 
@@ -74,9 +74,9 @@ class Peer(Node):
 def peers():
     return Network(
         [{"a": Peer(Limit(most)), "b": Echo()} for most in (0, 1)],
-        moves=[Tell("a", [STOP]), [Crash("a"), Restart("a")]],
+        moves=[Inject("a", [STOP]), [Crash("a"), Restart("a")]],
         always=[lambda a: a.last != [STOP], lambda a: a.sent <= 1],
-        at_last=[lambda a: a.last is not True],
+        eventually_always=[lambda a: a.last is not True],
     )
 
 
@@ -133,7 +133,7 @@ def test_resumed_search_keeps_counts_and_warnings(name, counter, tmp_path):
 
 
 RELAY = """
-from roamcheck import Crash, Network, Node, Tell
+from roamcheck import Crash, Network, Node, Inject
 
 class Relay(Node):
     def receive(self, sender, message):
@@ -146,7 +146,8 @@ class Relay(Node):
             self.count = 0
 
 def network():
-    moves = [[Tell("a", "first"), Tell("a", "wait"), Tell("a", "burst")], Crash("b"), Crash("c")]
+    moves = [[Inject("a", "first"), Inject("a", "wait"), Inject("a", "burst")],
+        Crash("b"), Crash("c")]
     return Network(dict(a=Relay(), b=Relay(), c=Relay()), moves=moves, capacity=1)
 """
 

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck import Network, Tell, check, load
+from roamcheck import Inject, Network, check, load
 from roamcheck.checker.cluster.session import GATEWAY_VARIABLES, spark_session
 from roamcheck.checker.distributed_search import cycles, engine
 from roamcheck.checker.distributed_search.jobs import SparkCluster
@@ -162,7 +162,7 @@ def test_interrupted_spark_search_resumes_from_last_bfs_level(session: Any, tmp_
 
 SET_MODEL = """
 from dataclasses import dataclass
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 NAMES = frozenset({"ann", "bob", "cy", "di"})
 
@@ -177,8 +177,8 @@ def keeps_cy(ann):
     return "cy" in ann.left
 
 def pickers():
-    nodes, tells = {name: Picker() for name in NAMES}, [Tell(name, NAMES) for name in NAMES]
-    return Network(nodes, may=tells, at_most=2, at_rest=[keeps_cy], rests=True)
+    nodes, tells = {name: Picker() for name in NAMES}, [Inject(name, NAMES) for name in NAMES]
+    return Network(nodes, may=tells, at_most=2, when_quiescent=[keeps_cy], terminates=True)
 """
 
 
@@ -201,7 +201,9 @@ def test_network_defined_in_a_function_runs_on_spark(session: Any) -> None:
         def receive(self, sender: str, message: str) -> Any:
             return Worker(done)
 
-    network = Network({"a": Worker()}, moves=[Tell("a", 1)], at_last=[lambda a: a.status is done])
+    network = Network(
+        {"a": Worker()}, moves=[Inject("a", 1)], eventually_always=[lambda a: a.status is done]
+    )
     assert comparable_result(check(network, engine="spark")) == comparable_result(check(network))
 
 

@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 import pytest
 
 import roamcheck
-from roamcheck import ALL, Network, Tell
+from roamcheck import ALL, Inject, Network
 from roamcheck.checker.distributed_search import engine, frontier, liveness
 from roamcheck.checker.distributed_search.task_errors import error_report, raise_reported
 from roamcheck.checker.verdicts.verdict import Unknown
@@ -30,7 +30,7 @@ EMPTY, FULL = object(), object()
 COUNTER = """
 import os
 from dataclasses import dataclass
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 @dataclass(frozen=True)
 class Counter:
@@ -55,7 +55,7 @@ def small(a):
 def counter():
     names = os.environ.get("NAMES", "a")
     return Network(
-        {name: Counter() for name in names}, may=[Tell(name, "go") for name in names],
+        {name: Counter() for name in names}, may=[Inject(name, "go") for name in names],
         always=[below_two, not_two, small], within=lambda a: a.n >= 0,
     )
 """
@@ -113,7 +113,7 @@ def test_random_network_matches_reference_engine(seed, monkeypatch):
 
 @pytest.mark.parametrize("seed", sample(range(3), rows=1))
 def test_state_constraint_matches_reference_engine(seed):
-    assert_agrees(random_network(seed, within=lambda a: a.phase != seed))
+    assert_agrees(random_network(seed, constraint=lambda a: a.phase != seed))
 
 
 @pytest.mark.parametrize("seed", sample(range(3), rows=1, seed=3))
@@ -133,7 +133,9 @@ def test_first_violation_matches_reference_engine(seed):
 
 @pytest.mark.parametrize("admitted", [True, False])
 def test_network_without_steps_or_initial_states(admitted):
-    network = Network({"a": Keeper()}, at_rest=[lambda a: False], within=lambda a: admitted)
+    network = Network(
+        {"a": Keeper()}, when_quiescent=[lambda a: False], constraint=lambda a: admitted
+    )
     assert assert_agrees(network).stats.states == admitted
 
 
@@ -158,7 +160,7 @@ def test_unusual_values_and_namesakes_stay_distinct():
         def receive(self, sender, message):
             yield from map(Cycler, values)
 
-    network = Network({"a": Cycler()}, may=[Tell("a", "go")], rests=True)
+    network = Network({"a": Cycler()}, may=[Inject("a", "go")], terminates=True)
     assert assert_agrees(network).stats.states == len(values) + 1
 
 
@@ -168,7 +170,7 @@ def test_value_that_no_other_process_can_rebuild_is_refused():
             return Maker(re.compile("go"))
 
     with pytest.raises(ModelError, match="cannot be sent to Spark executors"):
-        on_spark(Network({"a": Maker()}, moves=[Tell("a", "go")]))
+        on_spark(Network({"a": Maker()}, moves=[Inject("a", "go")]))
 
 
 def test_exception_in_handler_violates_no_exception():
@@ -176,20 +178,22 @@ def test_exception_in_handler_violates_no_exception():
         def receive(self, sender, message):
             return Divider(self.value - self.value // self.value)
 
-    network = Network({"a": Divider(3)}, may=[Tell("a", "go")], at_rest=[lambda a: a.value > 1])
+    network = Network(
+        {"a": Divider(3)}, may=[Inject("a", "go")], when_quiescent=[lambda a: a.value > 1]
+    )
     result = on_spark(network)
     assert result.verdicts == roamcheck.check(network, engine="reference").verdicts
     assert result["no_exception"].trace.length == 4
 
 
-@pytest.mark.parametrize("keyword", ["always", "at_rest", "at_last", "within"])
+@pytest.mark.parametrize("keyword", ["always", "when_quiescent", "eventually_always", "constraint"])
 def test_exception_in_property_is_a_model_error(keyword):
     def positive(a):
         return 1 / a.value > 0
 
-    option = {keyword: positive if keyword == "within" else [positive]}
+    option = {keyword: positive if keyword == "constraint" else [positive]}
     with pytest.raises(ModelError, match=r"(?s)ZeroDivisionError.*in positive"):
-        on_spark(Network({"a": Keeper(1)}, moves=[Tell("a", 0)], **option))
+        on_spark(Network({"a": Keeper(1)}, moves=[Inject("a", 0)], **option))
 
 
 def test_property_can_request_a_rebuild_from_a_task(tmp_path):
@@ -198,7 +202,7 @@ def test_property_can_request_a_rebuild_from_a_task(tmp_path):
             return self, [("b", 1)]
 
     def in_flight(net):
-        return net.nodes["b"].value is None or bool(net.under_way)
+        return net.nodes["b"].value is None or bool(net.in_flight)
 
     nodes = {"a": Sender(), "b": Keeper()}
     network = Network(nodes, order="any", duplicates=ALL, always=[in_flight])

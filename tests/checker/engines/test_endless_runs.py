@@ -169,7 +169,7 @@ class TestNetworks:
 
 
 @pytest.mark.parametrize("options", [{}, {"max_memory": 1 << 32}, {"engine": "reference"}], ids=str)
-@pytest.mark.parametrize("kind", ["always", "at_rest"])
+@pytest.mark.parametrize("kind", ["always", "when_quiescent"])
 def test_no_violation_lies_within_the_stated_depth(kind, options):
     """The only violation is the last of 16 states, at depth 6, or the last state of depth 3."""
 

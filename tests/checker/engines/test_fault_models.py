@@ -62,7 +62,7 @@ def service(latency=None, capacity=ALL, transport="link", partitions=0, disconne
         {"client": Client(), "server": Server()},
         latency=latency, capacity=capacity, transport=transport,
         partitions=partitions, disconnects=disconnects, crashes=crashes,
-        always=[causal], at_rest=[unused], at_last=[served], sometimes=[working],
+        always=[causal], when_quiescent=[unused], eventually_always=[served], sometimes=[working],
     )
 """
 FAULTS = {

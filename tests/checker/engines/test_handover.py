@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import ALL, Network, Tell, check, load, native
+from roamcheck import ALL, Inject, Network, check, load, native
 from roamcheck.checker.engines import auto, handover, reference
 from roamcheck.checker.engines.compiled import engine as compiled
 from roamcheck.checker.engines.memoized import engine as memoized
@@ -60,7 +60,9 @@ def low(receiver):
 @pytest.mark.parametrize("max_states", [None, 17])
 def test_search_continues_when_a_branch_limit_grows(order, losses, max_states, monkeypatch):
     nodes = {"sender": Sender(), "receiver": Receiver()}
-    network = Network(nodes, order=order, losses=losses, always=[untouched], at_last=[low])
+    network = Network(
+        nodes, order=order, losses=losses, always=[untouched], eventually_always=[low]
+    )
     runs, run = [], MemoizedSearch.run
     monkeypatch.setattr(MemoizedSearch, "run", lambda *args: runs.append(args[0]) or run(*args))
     result = check(network, max_states=max_states)
@@ -113,7 +115,7 @@ class Diary:
 def test_search_with_a_new_value_in_every_state_stays_in_python_while_it_fits(
     toy_rule, monkeypatch
 ):
-    system = load(Network({"diary": Diary()}, [], [Tell("diary", number) for number in range(5)]))
+    system = load(Network({"diary": Diary()}, [], [Inject("diary", number) for number in range(5)]))
     monkeypatch.setattr(handover, "MIN_STATES_TIMES_QUEUE", 1_000)
     assert system.with_model(states_at_hand_over) is None
     monkeypatch.setattr(handover, "MAX_DISCOUNTED_STATES", 150)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Network, Node, Tell, check, load, replay
+from roamcheck import Inject, Network, Node, check, load, replay
 from roamcheck.checker.core import check as pipeline
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.networks.builder import NetworkBuilder
@@ -69,7 +69,7 @@ def refunded(account):
 def payments(**properties):
     """Return a network whose reduced search lets all workers finish before it charges."""
     nodes = {f"w{i}": Worker() for i in range(8)} | {"account": Account()}
-    moves = [Tell("account", "pay"), Tell("account", "pay")]
+    moves = [Inject("account", "pay"), Inject("account", "pay")]
     return Network(nodes, moves=moves, **properties)
 
 
@@ -104,7 +104,7 @@ interrupt = raising(KeyboardInterrupt)
 
 def small_payments(worker=Worker, **properties):
     properties = {"always": [charged_once], "sometimes": [charged, refunded]} | properties
-    moves = [Tell("account", "pay"), Tell("account", "pay")]
+    moves = [Inject("account", "pay"), Inject("account", "pay")]
     return Network({"worker": worker(), "account": Account()}, moves=moves, **properties)
 
 
@@ -242,7 +242,9 @@ class Restless(Worker):
 @pytest.mark.parametrize("cause", sample(ABORTS, rows=5), ids=repr)
 def test_abort_of_the_liveness_analysis_keeps_traces_and_lassos(monkeypatch, engine, cause):
     monkeypatch.setattr(Refutation, "misses_goal", raising(cause))
-    result = check(small_payments(Restless, at_last=[idle], leads_to=[(busy, idle)]), **engine)
+    result = check(
+        small_payments(Restless, eventually_always=[idle], leads_to=[(busy, idle)]), **engine
+    )
     assert {*result.traces} == {"charged_once", "charged", "idle"}
     assert result["idle"].trace.loop_start is not None
 

@@ -53,7 +53,10 @@ def positive(counter):
 def check_first(request, monkeypatch):
     monkeypatch.setattr(spark, "open_cluster", lambda _: nullcontext(PicklingCluster(2)))
     network = roamcheck.Network(
-        {"counter": Counter()}, sometimes=[one, three], always=[below_five], at_last=[positive]
+        {"counter": Counter()},
+        sometimes=[one, three],
+        always=[below_five],
+        eventually_always=[positive],
     )
     return partial(roamcheck.check, network, first=True, **request.param)
 

@@ -153,7 +153,7 @@ def test_the_oracle_solves_a_cycle_as_in_closed_form():
         return a.has_ball
 
     nodes = {"a": Player(serves=True), "b": Player(serves=False)}
-    network = Network(nodes, [("a", "b")], at_last=[served, returned], rests=True)
+    network = Network(nodes, [("a", "b")], eventually_always=[served, returned], terminates=True)
     odds = explore_lossy(network, {("a", "b"): 0.5, ("b", "a"): 0.25}).odds()
     never, quarter = (Odds((p, p), (p, p)) for p in (0, Fraction(1, 4)))
     assert odds == {"served": never, "returned": quarter, "rests": quarter}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import LinkDown, LinkUp, Network, Node, Restart, RoamcheckWarning, Tell, check
+from roamcheck import Inject, LinkDown, LinkUp, Network, Node, Restart, RoamcheckWarning, check
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
 
@@ -34,7 +34,7 @@ def never_moves(a):
 
 
 def network(**keywords):
-    return Network({"a": Counter()}, **{"moves": [Tell("a", "add")], **keywords})
+    return Network({"a": Counter()}, **{"moves": [Inject("a", "add")], **keywords})
 
 
 def test_unreached_line_alone_passes():
@@ -78,7 +78,7 @@ def test_one_move_of_a_bare_kind_is_enough(may, idle):
 
 
 def test_violation_is_reported_despite_a_caveat():
-    result = check(network(always=[small, zero], moves=[Tell("a", 1), never_moves]))
+    result = check(network(always=[small, zero], moves=[Inject("a", 1), never_moves]))
     assert result.exit_code is ExitCode.VIOLATED
     assert result["small"].undecided
 
@@ -104,7 +104,7 @@ def test_an_assertion_passes_a_property_that_the_doubt_does_not_concern():
 
 
 def test_accepting_every_doubt_lists_them_and_excuses_no_unfinished_search():
-    net = network(always=[small], moves=[Tell("a", "add"), never_moves])
+    net = network(always=[small], moves=[Inject("a", "add"), never_moves])
     result = check(net, strict=False)
     assert (result.ok, result.passes_strict) == (True, False)
     assert "accepted   unused-move" in str(result)

@@ -9,13 +9,13 @@ import pytest
 
 from roamcheck import (
     Crash,
+    Inject,
     LinkDown,
     ModelError,
     Network,
     Node,
     ReplayMismatch,
     Restart,
-    Tell,
     check,
     replay,
     search,
@@ -64,7 +64,7 @@ def small(a):
 
 
 def network(handler, error=ValueError):
-    moves = [Tell("a", "go"), LinkDown("a", "b"), [Crash("a"), Restart("a")]]
+    moves = [Inject("a", "go"), LinkDown("a", "b"), [Crash("a"), Restart("a")]]
     return Network(
         {"a": Faulty(handler, error.__name__), "b": Faulty()}, moves=moves, always=[small]
     )
@@ -170,7 +170,7 @@ class FrozenCancelled:
 @pytest.mark.parametrize("function", [check, search, simulate])
 @pytest.mark.parametrize("node", [Cancelled, FrozenCancelled])
 def test_a_base_exception_in_a_handler_is_a_counterexample(function, node):
-    result = function(Network({"a": node()}, moves=[Tell("a", "go")]))
+    result = function(Network({"a": node()}, moves=[Inject("a", "go")]))
     assert result.exit_code == 1
     assert "no_exception" in str(result)
 
@@ -190,4 +190,4 @@ def test_a_test_outcome_in_a_handler_ends_the_test():
             raise pytest.fail.Exception("timeout")
 
     with pytest.raises(pytest.fail.Exception, match="timeout"):
-        check(Network({"a": TimedOut()}, moves=[Tell("a", "go")]))
+        check(Network({"a": TimedOut()}, moves=[Inject("a", "go")]))

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, replace
 
-from roamcheck import Network, Tell, Walk
+from roamcheck import Inject, Network, Walk
 
 
 @dataclass(frozen=True)
@@ -41,6 +41,6 @@ def bounded(s1):
 
 def tiny(events=1):
     nodes = {"b1": Broker(("b2", "s1")), "b2": Broker(("b1",)), "s1": Subscriber()}
-    moves = [*(Tell("b1", n) for n in range(events)), Walk("s1", leaves="b1", joins="b2")]
+    moves = [*(Inject("b1", n) for n in range(events)), Walk("s1", leaves="b1", joins="b2")]
     links = [("b1", "b2"), ("b1", "s1")]
-    return Network(nodes, links, moves, always=[unaware, bounded], at_last=[delivered])
+    return Network(nodes, links, moves, always=[unaware, bounded], eventually_always=[delivered])

@@ -101,7 +101,7 @@ def all_ended(node):
 
 
 def test_all_tasks():
-    result = check(Network({"node": Supervisor()}, at_last=[all_ended]))
+    result = check(Network({"node": Supervisor()}, eventually_always=[all_ended]))
     assert {each.status for each in result.properties.values()} == {"holds"}
 
 
@@ -144,14 +144,16 @@ class Waiter(Program):
 
 @pytest.mark.parametrize("method", ["completed", "tasks", "futures"])
 def test_tasks_and_futures_however_they_are_made(method):
-    result = check(Network({"node": Waiter(method)}, at_last=[all_ended]), accept="set-order")
+    result = check(
+        Network({"node": Waiter(method)}, eventually_always=[all_ended]), accept="set-order"
+    )
     assert {each.status for each in result.properties.values()} == {"holds"}
     assert (asyncio.Future, asyncio.Task) == (asyncio.futures.Future, asyncio.tasks.Task)
 
 
 def test_an_order_that_cannot_be_fixed_is_refused():
     with pytest.raises(ModelError, match="set of functions or other objects, use a list or a dict"):
-        check(Network({"node": Waiter("closures")}, at_last=[all_ended]))
+        check(Network({"node": Waiter("closures")}, eventually_always=[all_ended]))
 
 
 update = MagicMock()

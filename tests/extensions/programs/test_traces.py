@@ -45,7 +45,7 @@ def finishes(a):
 
 
 def alone(program, **properties):
-    return Network({"a": program}, **(properties or {"at_last": [finishes]}))
+    return Network({"a": program}, **(properties or {"eventually_always": [finishes]}))
 
 
 class Quiet(Program):
@@ -276,7 +276,9 @@ class Receiver(Quiet):
 
 @pytest.fixture(scope="module")
 def exchange():
-    return check(Network({"a": Receiver(), "b": Sender()}, transport="tcp", at_last=[finishes]))
+    return check(
+        Network({"a": Receiver(), "b": Sender()}, transport="tcp", eventually_always=[finishes])
+    )
 
 
 def test_a_build_during_the_search_does_not_hide_what_the_search_finds():

@@ -15,7 +15,7 @@ from uuid import UUID
 
 import pytest
 
-from roamcheck import ALL, Crash, LinkUp, Network, Restart, Tell, check, load, validate
+from roamcheck import ALL, Crash, Inject, LinkUp, Network, Restart, check, load, validate
 from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.checker.logs import validation
 from roamcheck.checker.logs.validation import Conformance
@@ -79,16 +79,16 @@ NETWORKS = {
     "link_up once": Network(
         {"h": Host(), "g": Host()},
         [],
-        [LinkUp("g", "h"), Tell("h", "x")],
+        [LinkUp("g", "h"), Inject("h", "x")],
         always=[lambda h: h.guests <= 1],
     ),
-    "unordered self-send": Network({"a": Countdown()}, moves=[Tell("a", 2)], order="any"),
-    "lossy": Network(PAIR, losses=1, at_rest=[lambda reader: len(reader.got) <= 2]),
+    "unordered self-send": Network({"a": Countdown()}, moves=[Inject("a", 2)], order="any"),
+    "lossy": Network(PAIR, losses=1, when_quiescent=[lambda reader: len(reader.got) <= 2]),
     "unlimited duplicates": Network(PAIR, order="any", duplicates=ALL),
     "names with a prefix": Network({**PAIR, "ab": Reader()}),
     "crashed receiver": Network(
         {"a": Coin(), "reader": Reader()},
-        moves=[[Crash("reader"), Tell("a", 1), Restart("reader"), Tell("a", 2)]],
+        moves=[[Crash("reader"), Inject("a", 1), Restart("reader"), Inject("a", 2)]],
     ),
 }
 
@@ -101,7 +101,7 @@ def test_logs_of_tcp_runs_pass_validation_against_the_model(name, tmp_path):
 
 @pytest.mark.parametrize("seed", sample(range(40), rows=6))
 def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tmp_path):
-    network = random_network(seed, early=ALL)
+    network = random_network(seed, early_timeouts=ALL)
     for ran, result in run(network, tmp_path, time_limit=0.1, loss=0.2 * bool(network.losses)):
         assert result.verdict in (Conformance.RUN, ran.is_quiescent or Conformance.UNFINISHED), (
             result
@@ -109,13 +109,13 @@ def test_logs_of_lossy_tcp_runs_of_random_networks_conform_to_the_model(seed, tm
 
 
 def test_tcp_runs_take_both_branches_of_a_nondeterministic_choice(tmp_path):
-    runs = run(Network({"a": Coin(), "reader": Reader()}, moves=[Tell("a", 1)]), tmp_path, 8)
+    runs = run(Network({"a": Coin(), "reader": Reader()}, moves=[Inject("a", 1)]), tmp_path, 8)
     assert {"heads" in ran.logs["reader"] for ran, _ in runs} == {True, False}
 
 
 def test_log_validation_backtracks_over_an_unlogged_nondeterministic_choice(tmp_path):
     write_logs(tmp_path, a=[take(None, 1)], reader=[take("a", "tails")])
-    assert validate(tmp_path, Network({"a": Coin(), "reader": Reader()}, moves=[Tell("a", 1)])).ok
+    assert validate(tmp_path, Network({"a": Coin(), "reader": Reader()}, moves=[Inject("a", 1)])).ok
 
 
 def test_values_sent_over_tcp_arrive_with_their_exact_types(tmp_path):
@@ -177,7 +177,7 @@ def test_values_sent_over_tcp_arrive_with_their_exact_types(tmp_path):
 
 RAISING = """
 from dataclasses import dataclass
-from roamcheck import LinkDown, LinkUp, Network, Tell
+from roamcheck import LinkDown, LinkUp, Network, Inject
 
 @dataclass(frozen=True)
 class Node:
@@ -203,7 +203,7 @@ class Watcher:
     def sent(self, sender, to, message): Node(self.fails_in).visit("sent")
 
 def network(handler=""):
-    moves = [[LinkUp("a", "b"), Tell("b", "tell"), LinkDown("a", "b")]]
+    moves = [[LinkUp("a", "b"), Inject("b", "tell"), LinkDown("a", "b")]]
     return Network({"b": Node(handler), "a": Node(), "w": Watcher(handler)}, [], moves)
 """
 
@@ -227,7 +227,7 @@ def test_handler_exception_in_a_tcp_run_is_reported_as_a_violation(handler, tmp_
 
 def test_log_validation_rejects_a_step_that_raises_in_the_model(tmp_path):
     write_logs(tmp_path, a=[take(None, "x")])
-    result = validate(tmp_path, Network({"a": Countdown()}, moves=[Tell("a", "x")]))
+    result = validate(tmp_path, Network({"a": Countdown()}, moves=[Inject("a", "x")]))
     assert result.verdict is Conformance.NONE
     assert "the model raises TypeError" in str(result)
 
@@ -248,7 +248,7 @@ def test_validate_checks_every_state_of_a_long_log(length, tmp_path, monkeypatch
 
     monkeypatch.setattr(validation, "MAX_CACHED_STATES", length // 10)
     write_logs(tmp_path, a=[take("a" if k else None, length - k) for k in range(length + 1)])
-    network = Network({"a": Countdown()}, moves=[Tell("a", length)], always=[never_30])
+    network = Network({"a": Countdown()}, moves=[Inject("a", length)], always=[never_30])
     result = validate(tmp_path, replace(network, leads_to=[(at_40, at_5), (at_40, at_50)]))
     steps = {name: step for name, (step, _) in result.violations.items()}
     assert steps == {"never_30": length - 29, "at_40 leads to at_50": length + 1}

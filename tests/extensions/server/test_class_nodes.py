@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import LATER, Crash, Network, Node, Restart, Tell, Timing, load, simulate, validate
+from roamcheck import LATER, Crash, Inject, Network, Node, Restart, Timing, load, simulate, validate
 from roamcheck.app.cli.commands.run import execute_runs
 from roamcheck.checker.logs.validation import Conformance
 from roamcheck.server.driver import RunTiming
@@ -142,7 +142,9 @@ def test_mutable_messages_arrive_with_their_types_and_aliases(tmp_path):
 
 
 def test_restart_and_injected_mutable_messages_conform(tmp_path):
-    moves = [[Tell("store", [1]), Crash("store"), Restart("store"), Tell("store", Entry("a", []))]]
+    moves = [
+        [Inject("store", [1]), Crash("store"), Restart("store"), Inject("store", Entry("a", []))]
+    ]
     run(Network({"store": Store()}, moves=moves), tmp_path, 2)
     assert any(path.startswith("items[1]") for path in log(tmp_path, "store")[-1]["changes"])
 
@@ -178,7 +180,7 @@ class Gambler(Node):
 
 
 def test_exception_under_one_choice_affects_only_some_runs(tmp_path):
-    network = Network({"a": Gambler()}, moves=[Tell("a", "bet")])
+    network = Network({"a": Gambler()}, moves=[Inject("a", "bet")])
     assert {result.ok for result in run(network, tmp_path, 8)} == {True, False}
     assert 0 < simulate(network, runs=20)["no_exception"].runs < 20
 

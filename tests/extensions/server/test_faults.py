@@ -20,13 +20,13 @@ from roamcheck import (
     Close,
     Crash,
     Heal,
+    Inject,
     LinkDown,
     LinkUp,
     Network,
     Node,
     Partition,
     ResetTimer,
-    Tell,
     load,
 )
 from roamcheck.app.cli.commands.run import execute_runs
@@ -143,8 +143,8 @@ def test_logs_of_random_networks_with_faults_match_the_model(seed, tmp_path):
         )
         for name, node in network.nodes.items()
     }
-    no_properties = dict.fromkeys(("always", "at_rest", "at_last", "leads_to"), ())
-    network = replace(network, nodes=nodes, at_once=(), latency=None, **no_properties)
+    no_properties = dict.fromkeys(("always", "when_quiescent", "eventually_always", "leads_to"), ())
+    network = replace(network, nodes=nodes, synchronous=(), latency=None, **no_properties)
     run(with_class_nodes(network) if seed % 2 else network, tmp_path)
 
 
@@ -167,13 +167,13 @@ def test_run_with_an_unlimited_budget_ends(tmp_path):
 
 
 def test_one_way_partition_drops_one_direction(tmp_path):
-    moves = [[Partition("a", "b", one_way=True), Tell("a", 1), Tell("b", 2)]]
+    moves = [[Partition("a", "b", one_way=True), Inject("a", 1), Inject("b", 2)]]
     (record,) = run(Network({"a": Relay(), "b": Relay()}, moves=moves), tmp_path)
     assert (logged(record, "a"), logged(record, "b")) == ([1, 2], [2])
 
 
 def test_tcp_holds_messages_in_a_partition_unless_the_connection_times_out(tmp_path):
-    moves = [[Partition("a", "b"), Tell("a", 1), Heal()]]
+    moves = [[Partition("a", "b"), Inject("a", 1), Heal()]]
     network = Network({"a": Relay(), "b": Reader()}, moves=moves, transport="tcp")
     outcomes = {
         ("connection timeout(a, b)" in record.moves, *logged(record, "b"))

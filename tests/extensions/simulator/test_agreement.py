@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from roamcheck import ALL, ModelError, Network, Tell, Timing, check, simulate
+from roamcheck import ALL, Inject, ModelError, Network, Timing, check, simulate
 from support.networks import Heart, Listener, Reader, Sender, Worker
 
 
@@ -91,7 +91,9 @@ def test_simulated_timeout_precedes_a_reply_only_if_short_and_early_timeouts_are
     def patient(client):
         return client.state != "gave up"
 
-    net = Network({"client": Client(patience), "server": Echo()}, early=early, always=[patient])
+    net = Network(
+        {"client": Client(patience), "server": Echo()}, early_timeouts=early, always=[patient]
+    )
     assert simulate(net, runs=5)[patient].runs == violations
 
 
@@ -112,7 +114,7 @@ def test_simulation_can_lose_any_message_of_an_unordered_channel():
         return reader.got != ("x",)
 
     nodes = {"a": Sender(("x", "y")), "reader": Reader()}
-    net = Network(nodes, order="any", losses=1, at_last=[only_x])
+    net = Network(nodes, order="any", losses=1, eventually_always=[only_x])
     assert 25 < simulate(net, runs=100, timing=Timing(loss=1))[only_x].runs < 75
 
 
@@ -120,15 +122,16 @@ def test_simulation_stops_at_the_state_constraint():
     def small(a):
         return a.tried <= 2
 
-    net = Network({"a": Worker()}, within=small, always=[small], rests=True)
+    net = Network({"a": Worker()}, constraint=small, always=[small], terminates=True)
     result = simulate(net, runs=3)
     assert (result.steps, result[small].runs, result["rests"].undecided) == (6, 0, 3)
     with pytest.raises(ModelError, match="no initial state"):
-        simulate(replace(net, within=never))
+        simulate(replace(net, constraint=never))
 
 
 @pytest.mark.parametrize(
-    "prop", [{"at_last": [never]}, {"rests": True}, {"leads_to": [(lambda a: True, never)]}]
+    "prop",
+    [{"eventually_always": [never]}, {"terminates": True}, {"leads_to": [(lambda a: True, never)]}],
 )
 def test_liveness_is_undecided_when_a_simulation_hits_its_time_limit(prop):
     net = Network({"a": Heart(), "reader": Listener()}, **prop)
@@ -140,13 +143,18 @@ def test_liveness_is_undecided_when_a_simulation_hits_its_time_limit(prop):
 
 
 def test_default_simulation_time_limit_lets_all_scripted_events_happen():
-    net = Network({"a": Reader()}, moves=[[Tell("a", m) for m in "uvwxyz"]], rests=True)
+    net = Network({"a": Reader()}, moves=[[Inject("a", m) for m in "uvwxyz"]], terminates=True)
     result = simulate(net, runs=20)
     assert (result.exit_code, result.steps) == (0, 120)
 
 
 def test_simulation_stuck_in_a_self_loop_reports_liveness_violations():
-    net = Network({"a": Idler()}, at_last=[never], leads_to=[(lambda a: True, never)], rests=True)
+    net = Network(
+        {"a": Idler()},
+        eventually_always=[never],
+        leads_to=[(lambda a: True, never)],
+        terminates=True,
+    )
     assert simulate(net, runs=1).traces.keys() == check(net).traces.keys() >= {"never"}
 
 

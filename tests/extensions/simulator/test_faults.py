@@ -138,7 +138,7 @@ def test_time_of_a_budgeted_fault_does_not_depend_on_the_number_of_nodes():
 
 @pytest.mark.parametrize("budget", [{"crashes": 5}, {"crashes": {"a": 5}}, {"partitions": 5}])
 def test_run_lasts_until_each_budgeted_fault_is_over(budget):
-    result = simulate(Network({"a": Reader(), "b": Reader()}, rests=True, **budget), runs=10)
+    result = simulate(Network({"a": Reader(), "b": Reader()}, terminates=True, **budget), runs=10)
     assert (result.ok, result.steps) == (True, 100)
 
 
@@ -201,5 +201,5 @@ def test_simulated_time_never_passes_a_tick_for_which_the_model_waits(seed, monk
         return step
 
     monkeypatch.setattr(Scheduler, "choose", checked)
-    net = replace(random_network(seed), latency=(seed % 3, 2), early=0, duplicates=0)
+    net = replace(random_network(seed), latency=(seed % 3, 2), early_timeouts=0, duplicates=0)
     assert simulate(net, runs=10, timing=random_timing(net)).runs == 10

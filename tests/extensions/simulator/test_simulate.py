@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from roamcheck import Network, Tell, load, simulate
+from roamcheck import Inject, Network, load, simulate
 from roamcheck.app.simulation import simulate_system
 from roamcheck.checker.papers.scenario_files import bundled_scenarios
 from roamcheck.simulator.timing import Timing
@@ -86,7 +86,7 @@ def test_messages_are_reordered_only_on_unordered_channels() -> None:
 
 def test_observed_loss_rate_matches_the_configured_one() -> None:
     nodes = {"a": Sender("a"), "c": Receiver()}
-    net = Network(nodes, [("a", "c")], at_rest=[has_received], losses=1)
+    net = Network(nodes, [("a", "c")], when_quiescent=[has_received], losses=1)
     assert simulate(net, runs=100, timing=UNIFORM_TIMING).ok
     low, high = simulate(net, runs=2000, timing=replace(UNIFORM_TIMING, loss=0.2)).interval(
         has_received
@@ -106,7 +106,7 @@ def test_simulation_is_cut_off_at_its_time_limit() -> None:
 
 
 def test_simulated_environment_events_happen_within_the_configured_time() -> None:
-    net = Network({"c": Receiver()}, moves=[Tell("c", "x")], sometimes=[has_received])
+    net = Network({"c": Receiver()}, moves=[Inject("c", "x")], sometimes=[has_received])
     seen = simulate(net, runs=200, timing=replace(UNIFORM_TIMING, moves=10.0))[has_received]
     assert 0 < seen.first_time < 10
     assert seen.runs == 200

@@ -58,20 +58,20 @@ def programs(order):
             INSERT,
             f"if not {differs}: return LATER\nself.n = 3",
             module="def done(node): return node.n == 3",
-            options="at_last=[done]",
+            options="eventually_always=[done]",
         ),
         "constraint": Program(
             INIT,
             INSERT,
             "assert False",
             module=f"def bound(node): return list(node.d) != {order[::-1]}",
-            options="within=bound",
+            options="constraint=bound",
         ),
         "liveness": Program(
             INIT,
             INSERT,
             module=f"def final(node): return list(node.d) != {order}",
-            options="at_last=[final]",
+            options="eventually_always=[final]",
         ),
         "invariant": reading("node.d"),
         "net": reading("net.nodes['node'].d", parameters="net"),
@@ -130,7 +130,9 @@ def test_variant_found_after_its_snapshot_was_expanded_is_checked(tmp_path):
     assert program.check(tmp_path)["invariant"].trace.length == 8
 
 
-@pytest.mark.parametrize("options", ["rests=True", "at_rest=[never]", "at_last=[never]"])
+@pytest.mark.parametrize(
+    "options", ["terminates=True", "when_quiescent=[never]", "eventually_always=[never]"]
+)
 def test_step_that_only_reorders_counts_as_a_step(options, tmp_path):
     def statuses(kind):
         program = Program(
@@ -151,7 +153,7 @@ def test_property_does_not_see_a_change_that_another_one_undoes(tmp_path):
         "self.x.append(self.n)",
         module="def ascending(node):\n    node.x.reverse()\n    return node.x != [2, 1]",
         invariant="node.x.reverse() is None",
-        options="at_rest=[ascending]",
+        options="when_quiescent=[ascending]",
     )
     assert program.check(tmp_path)["ascending"].failed
 

@@ -9,7 +9,7 @@ from copy import deepcopy
 from dataclasses import dataclass
 from functools import cache
 
-from roamcheck import LATER, Network, Node, Tell, check
+from roamcheck import LATER, Inject, Network, Node, check
 
 WRITES = [
     "s.d[m] = 0", "s.d[m] = False", "s.d[m] = s.x", "s.d[m] = s.d.pop(m, 0)", "s.e[m] = []",
@@ -124,7 +124,7 @@ def compare(seed, engine):
 
     def run(invariant, **options):
         nodes = {name: kind(peer) for name, peer in PEERS.items()}
-        network = Network(nodes, None, [Tell(*entry) for entry in INPUTS], always=[invariant])
+        network = Network(nodes, None, [Inject(*entry) for entry in INPUTS], always=[invariant])
         result = check(network, engine=engine, strict=False, **options)
         assert not result.failure, source
         assert not result.disagreements, source

@@ -5,7 +5,7 @@ from itertools import product
 
 import pytest
 
-from roamcheck import Crash, LinkDown, ModelError, Network, Node, Restart, Tell, check
+from roamcheck import Crash, Inject, LinkDown, ModelError, Network, Node, Restart, check
 from support.tables import sample
 
 
@@ -89,7 +89,7 @@ def summary(result):
             {"order": "any"},
             {"losses": 1},
             {"duplicates": 1},
-            {"at_once": [("a", "b")]},
+            {"synchronous": [("a", "b")]},
             {"may": [Crash("b"), Restart("b")], "at_most": 2},
         ],
         rows=4,
@@ -104,9 +104,15 @@ def test_mixed_networks_match_the_frozen_one(faults, engine):
         return {*a.seen} == {*b.seen}
 
     def outcome(first, second):
-        nodes, moves = {"a": first("b"), "b": second("a")}, [[Tell("a", 1), Tell("a", 2)]]
+        nodes, moves = {"a": first("b"), "b": second("a")}, [[Inject("a", 1), Inject("a", 2)]]
         network = Network(
-            nodes, None, moves, always=[in_order], at_last=[complete], rests=True, **faults
+            nodes,
+            None,
+            moves,
+            always=[in_order],
+            eventually_always=[complete],
+            terminates=True,
+            **faults,
         )
         result = check(network, engine=engine, reduce=False)
         return summary(result), result.stats.states, result.stats.transitions
@@ -130,7 +136,11 @@ def test_actions_are_optional_but_their_consequences_are_fair(server, engine):
         network = Network({"client": Client(), "server": server()}, **properties)
         return [*summary(check(network, engine=engine)).values()]
 
-    assert verdicts(at_rest=[closed]) == verdicts(at_last=[closed]) == [("violated", 0)]
+    assert (
+        verdicts(when_quiescent=[closed])
+        == verdicts(eventually_always=[closed])
+        == [("violated", 0)]
+    )
     assert verdicts(sometimes=[second_code]) == [("comes-about", 3)]
     assert verdicts(leads_to=[(closing, closed)]) == [("holds", None)]
     assert verdicts(leads_to=[(closing, closed)], losses=1) == [("violated", 2)]
@@ -143,7 +153,7 @@ def test_monitor_sees_notes_in_every_order(monitor, order, engine):
         return "".join(monitor.finished) != order
 
     nodes = {"a": Worker(), "b": Worker(), "monitor": monitor()}
-    network = Network(nodes, [], [Tell("a", 0), Tell("b", 0)], always=[other_order])
+    network = Network(nodes, [], [Inject("a", 0), Inject("b", 0)], always=[other_order])
     assert summary(check(network, engine=engine)) == {"other_order": ("violated", 2)}
 
 
@@ -154,7 +164,7 @@ def test_assertion_in_a_monitor_is_a_violation(engine):
             super().noted(names)
 
     nodes = {name: Worker() for name in "abc"} | {"monitor": Strict()}
-    result = check(Network(nodes, [], [Tell(name, 0) for name in "abc"]), engine=engine)
+    result = check(Network(nodes, [], [Inject(name, 0) for name in "abc"]), engine=engine)
     assert isinstance(result.failure.error, AssertionError)
 
 
@@ -179,7 +189,7 @@ def test_set_order_is_explored_or_reported_in_every_handler(event, member):
         setattr(Picker, event, pick)
     nodes, moves = (
         {"monitor": Picker({1, 2}), "b": Worker()},
-        [Tell("monitor", 0), LinkDown("b", "monitor")],
+        [Inject("monitor", 0), LinkDown("b", "monitor")],
     )
     try:
         result = check(Network(nodes, None, moves, always=[never_picked]))
@@ -194,7 +204,7 @@ def test_an_exception_shows_the_choice_that_led_to_it():
         def receive(self, sender, message):
             self.share = 1 / self.choose([1, 0])
 
-    result = check(Network({"a": Divider()}, moves=[Tell("a", 1)]))
+    result = check(Network({"a": Divider()}, moves=[Inject("a", 1)]))
     assert "chooses 0" in str(result["no_exception"].trace)
 
 
@@ -204,4 +214,4 @@ def test_a_generator_cannot_be_sent():
             self.send("a", (n for n in range(2)))
 
     with pytest.raises(ModelError, match="generator"):
-        check(Network({"a": Lazy()}, moves=[Tell("a", 1)]))
+        check(Network({"a": Lazy()}, moves=[Inject("a", 1)]))

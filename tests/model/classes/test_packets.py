@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Inject, Network, Node, check
 
 
 @dataclass(frozen=True)
@@ -22,5 +22,5 @@ class Receiver(Node):
 
 @pytest.mark.parametrize(("second", "holds"), [(EMPTY, True), (Envelope(), False)])
 def test_constant_and_its_copy_are_different_inputs(second, holds):
-    moves = [[Tell("node", EMPTY), Tell("node", second)]]
+    moves = [[Inject("node", EMPTY), Inject("node", second)]]
     assert check(Network({"node": Receiver()}, moves=moves)).ok == holds

@@ -62,7 +62,7 @@ HOLDING = {
         "self.x = 'a'",
         "self.x = m",
         module="class Mark: pass\nMARK = Mark()",
-        moves="Tell('node', MARK)",
+        moves="Inject('node', MARK)",
         invariant="node.x in ('a', 'b', MARK)",
     ),
     "code": Program(

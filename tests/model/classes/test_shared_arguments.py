@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Inject, Network, Node, check
 
-MOVES = [Tell("a", "job"), Tell("b", "job")]
+MOVES = [Inject("a", "job"), Inject("b", "job")]
 
 
 class Server(Node):

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from roamcheck import LATER, Crash, LinkDown, LinkUp, Network, Open, Restart, Tell, check, replay
+from roamcheck import LATER, Crash, Inject, LinkDown, LinkUp, Network, Open, Restart, check, replay
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import fire
 
@@ -54,7 +54,7 @@ def refuse(a):
         (pair(WAITING), ["timeout(a)"], "no message is in flight between a and b"),
         (pair(moves=[Restart("a")]), ["restart(a)"], "a has crashed"),
         (pair(may=[Crash("a")]), ["crash(a)"] * 2, "a is running"),
-        (pair(moves=[Tell("a", "later")]), ["tell(a, later)"], "a.receive does not return LATER"),
+        (pair(moves=[Inject("a", "later")]), ["tell(a, later)"], "a.receive does not return LATER"),
         (pair(moves=[LinkUp("a", "b")]), ["walk(a, b)"], "a is not linked to b"),
         (pair(may=[LinkDown("a", "b")]), ["walk(a, b)"] * 2, "a is linked to b"),
         (pair(moves=[Crash("a")]), ["crash(a)"] * 2, "the move has not happened yet"),
@@ -87,9 +87,9 @@ def test_link_up_handler_on_a_node_that_only_opens_links_is_reported(network, wa
     assert any("a.link_up was never called" in text for text in check(network).warnings) == warns
 
 
-@pytest.mark.parametrize("keywords", [{}, {"early": 0}])
+@pytest.mark.parametrize("keywords", [{}, {"early_timeouts": 0}])
 def test_timer_whose_early_timeout_changes_no_verdict_gets_no_warning(keywords):
-    assert not check(pair(WAITING, rests=True, **keywords)).warnings
+    assert not check(pair(WAITING, terminates=True, **keywords)).warnings
 
 
 def test_lambda_property_is_shown_with_its_location_and_keeps_its_stored_name(tmp_path):
@@ -98,5 +98,5 @@ def test_lambda_property_is_shown_with_its_location_and_keeps_its_stored_name(tm
     assert f"<lambda> (2) at test_diagnostics.py:{always[1].__code__.co_firstlineno}" in str(result)
     assert "<lambda> (2)" in result.to_json()["properties"]
     result["<lambda> (2)"].trace.save(tmp_path / "trace.jsonl")
-    trace = replay(tmp_path / "trace.jsonl", pair(always=always, losses=1, early=0))
+    trace = replay(tmp_path / "trace.jsonl", pair(always=always, losses=1, early_timeouts=0))
     assert trace.property == "<lambda> (2)"

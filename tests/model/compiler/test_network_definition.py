@@ -10,11 +10,11 @@ from roamcheck import (
     LATER,
     Change,
     Crash,
+    Inject,
     ModelError,
     Network,
     Note,
     Restart,
-    Tell,
     check,
     simulate,
 )
@@ -77,13 +77,16 @@ def test_network_collection_arguments_accept_iterators():
         return Network(
             wrap([{"a": Recorder(), "b": Starter((("a", "x"),))}]),
             wrap([wrap("ab")]),
-            wrap([wrap([Tell("a", 1), Tell("a", 2)])]),
-            at_once=wrap([wrap("ab")]),
+            wrap([wrap([Inject("a", 1), Inject("a", 2)])]),
+            synchronous=wrap([wrap("ab")]),
             leads_to=wrap([wrap([told_twice, untouched])]),
             may=wrap([poke]),
             at_most=1,
             settles=wrap([]),
-            **{kind: wrap([untouched]) for kind in ("always", "at_rest", "at_last", "sometimes")},
+            **{
+                kind: wrap([untouched])
+                for kind in ("always", "when_quiescent", "eventually_always", "sometimes")
+            },
         )
 
     assert build(iter) == build(list)
@@ -102,17 +105,21 @@ def test_infinite_iterator_as_a_network_argument_raises_model_error():
 
 
 def test_environment_actions_given_as_a_set_get_a_deterministic_order():
-    moves = [Tell("a", letter) for letter in "uvwxyz"]
+    moves = [Inject("a", letter) for letter in "uvwxyz"]
     assert Network({"a": Recorder()}, moves=set(moves)).moves == moves
 
 
 @pytest.mark.parametrize("keyword", ["moves", "may", "settles"])
 def test_custom_environment_actions_with_the_same_name_stay_distinct(keyword):
-    def advance(ground, phase):
-        return Change(tells=iter([("a", "x")]), ground=phase + 1) if ground == phase else "not now"
+    def advance(environment, phase):
+        return (
+            Change(tells=iter([("a", "x")]), environment=phase + 1)
+            if environment == phase
+            else "not now"
+        )
 
     moves = {keyword: [partial(advance, phase=0), partial(advance, phase=1)]}
-    network = Network({"a": Recorder()}, ground=0, sometimes=[told_twice], **moves)
+    network = Network({"a": Recorder()}, environment=0, sometimes=[told_twice], **moves)
     assert statuses(network) == ["comes-about"]
 
 
@@ -135,8 +142,8 @@ def test_optional_action_does_not_satisfy_fairness_for_an_equal_scripted_one(opt
         def receive(self, sender, message):
             return Lamp(not self.on, self.done or message == "end")
 
-    moves, may = [[Tell("a", 1), Tell("a", "end")]], [Tell("a", optional)]
-    network = Network({"a": Lamp()}, moves=moves, may=may, at_last=[lambda a: a.done])
+    moves, may = [[Inject("a", 1), Inject("a", "end")]], [Inject("a", optional)]
+    network = Network({"a": Lamp()}, moves=moves, may=may, eventually_always=[lambda a: a.done])
     assert statuses(network) == ["holds"]
 
 
@@ -148,7 +155,7 @@ def test_custom_environment_action_fires_no_more_often_than_its_budget(moves):
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        (Change(ground=1), "sets `environment`, but there is none"),
+        (Change(environment=1), "sets `environment`, but there is none"),
         (Change(tells=[("nobody", 1)]), "there is no node 'nobody'"),
         (Change(falls=("a", "a")), "expected tuples of 2 items"),
         (Change(forgets="a"), "expected a list"),
@@ -183,14 +190,14 @@ def swapped_roles(follower, **options):
 
 
 def test_property_over_a_node_class_covers_its_nodes_in_every_initial_state():
-    network = swapped_roles(Recorder(), moves=[Tell("b", "x")], always=[is_idle])
+    network = swapped_roles(Recorder(), moves=[Inject("b", "x")], always=[is_idle])
     assert statuses(network) == ["violated"]
 
 
 def test_property_over_a_node_class_skips_a_node_while_it_has_another_class():
     network = swapped_roles(
         Recorder(("x",)),
-        within=is_idle,
+        constraint=is_idle,
         always=[is_idle],
         sometimes=[is_busy],
         leads_to=[(is_busy, lambda: False), (lambda: True, is_idle)],
@@ -202,7 +209,7 @@ def test_property_over_a_node_class_also_checks_a_node_named_net():
     assert statuses(Network({"net": Leader()}, always=[is_busy])) == ["violated"]
 
 
-@pytest.mark.parametrize("keyword", ["always", "at_rest", "at_last", "leads_to"])
+@pytest.mark.parametrize("keyword", ["always", "when_quiescent", "eventually_always", "leads_to"])
 def test_property_that_matches_no_nodes_is_marked_vacuous(keyword):
     def exclusive(p: Leader, q: Leader):
         return False
@@ -216,7 +223,9 @@ def test_property_that_matches_no_nodes_is_marked_vacuous(keyword):
 
 def test_environment_action_that_messages_a_crashed_node_waits_for_its_restart():
     def build(*moves):
-        return Network({"a": Recorder()}, moves=[[Crash("a"), poke], *moves], at_last=[untouched])
+        return Network(
+            {"a": Recorder()}, moves=[[Crash("a"), poke], *moves], eventually_always=[untouched]
+        )
 
     assert statuses(build()) == ["holds"]
     assert statuses(build(Restart("a"))) == ["violated"]
@@ -241,7 +250,7 @@ def test_synchronous_message_to_a_crashed_node_does_not_arrive():
     network = Network(
         {"a": Starter((("b", "x"),)), "b": Recorder(), "monitor": Monitor()},
         moves=[[Crash("b"), forget]],
-        at_once=[("a", "b")],
+        synchronous=[("a", "b")],
         always=[lambda monitor: monitor.arrivals == 1],
     )
     assert statuses(network) == ["holds"]
@@ -264,12 +273,14 @@ def test_timer_whose_only_effect_is_a_synchronous_message_fires():
             return Listener(True)
 
     nodes = {"a": Beacon(), "b": Listener()}
-    assert statuses(Network(nodes, at_once=[("a", "b")], at_last=[lambda b: b.heard])) == ["holds"]
+    assert statuses(
+        Network(nodes, synchronous=[("a", "b")], eventually_always=[lambda b: b.heard])
+    ) == ["holds"]
 
 
 def test_node_starts_before_it_receives_a_synchronous_message():
     nodes = {"a": Starter((("b", "x"),)), "b": Starter((("a", "x"),))}
-    assert statuses(Network(nodes, at_once=[("a", "b")], rests=True)) == ["holds"]
+    assert statuses(Network(nodes, synchronous=[("a", "b")], terminates=True)) == ["holds"]
 
 
 @pytest.mark.parametrize(
@@ -277,4 +288,4 @@ def test_node_starts_before_it_receives_a_synchronous_message():
 )
 def test_send_that_the_recipient_cannot_handle_raises_model_error(send, message):
     with pytest.raises(ModelError, match=message):
-        check(Network({"a": Starter((send,)), "b": Starter()}, at_once=[("a", "b")]))
+        check(Network({"a": Starter((send,)), "b": Starter()}, synchronous=[("a", "b")]))

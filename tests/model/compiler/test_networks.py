@@ -14,11 +14,11 @@ from roamcheck import (
     Change,
     Close,
     Crash,
+    Inject,
     LinkDown,
     Network,
     Open,
     Restart,
-    Tell,
     Walk,
     check,
 )
@@ -61,7 +61,7 @@ def game(highest: int, **links: Any) -> Network:
         return all(player.count <= highest for player in net.nodes.values())
 
     nodes = {"ping": Player("pong", True), "pong": Player("ping")}
-    return Network(nodes, order="any", within=within, **links)
+    return Network(nodes, order="any", constraint=within, **links)
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def arrives(reader: Any) -> bool:
 
 
 def few_in_flight(net: Any) -> bool:
-    return len(net.under_way) <= 2
+    return len(net.in_flight) <= 2
 
 
 def done(worker: Any) -> bool:
@@ -110,10 +110,12 @@ def never_both_on(a: Lamp, b: Lamp) -> bool:
 GREETING = {"sender": Sender(("hello", "news", "news")), "reader": Reader()}
 INNS = {"a": Inn(("reader",)), "b": Inn(), "reader": Reader()}
 THERE_AND_BACK = [Walk("reader", "a", "b"), Walk("reader", "b", "a")]
-BEATS = Network({"heart": Heart(), "reader": Listener()}, at_last=[arrives], within=few_in_flight)
-LETTER = Network(INNS, [("a", "reader")], [Tell("a", "letter")], at_last=[arrives])
+BEATS = Network(
+    {"heart": Heart(), "reader": Listener()}, eventually_always=[arrives], constraint=few_in_flight
+)
+LETTER = Network(INNS, [("a", "reader")], [Inject("a", "letter")], eventually_always=[arrives])
 BACK = [*LETTER.moves, *THERE_AND_BACK]
-SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
+SWITCHES = [[Inject(lamp, "on"), Inject(lamp, "off")] for lamp in ("a", "b")]
 
 
 @pytest.mark.parametrize("engine", ["tabled", "reference"])
@@ -131,9 +133,12 @@ SWITCHES = [[Tell(lamp, "on"), Tell(lamp, "off")] for lamp in ("a", "b")]
         (BEATS, ("Holds", None)),
         (replace(BEATS, losses=ALL), ("Holds", None)),
         # every execution leaves the state constraint, so liveness is undecided
-        (Network({"worker": Worker()}, at_last=[done], within=early), ("Unknown", None)),
+        (
+            Network({"worker": Worker()}, eventually_always=[done], constraint=early),
+            ("Unknown", None),
+        ),
         # no state satisfies the constraint
-        (Network({"worker": Worker()}, always=[done], within=nowhere), ("Unknown", None)),
+        (Network({"worker": Worker()}, always=[done], constraint=nowhere), ("Unknown", None)),
         # a transient violation counts
         (
             Network({"a": Lamp(), "b": Lamp()}, [], SWITCHES, always=[never_both_on]),
@@ -152,13 +157,15 @@ def test_corner_case_networks_get_the_expected_verdict_in_each_engine(
 
 def test_each_end_detects_a_disconnect_separately_under_realistic_assumptions() -> None:
     """The inn sends on a half-open link, and gets the letter back on detection."""
-    away = replace(LETTER, moves=[Tell("a", "letter"), LinkDown("reader", "a")], at_last=[])
+    away = replace(
+        LETTER, moves=[Inject("a", "letter"), LinkDown("reader", "a")], eventually_always=[]
+    )
 
     def kept(a: Inn) -> bool:
         return "letter" in a.kept
 
     def sent_into_the_void(net: Any) -> bool:
-        return ("a", "reader", "letter") in net.under_way and not net.nodes["reader"].got
+        return ("a", "reader", "letter") in net.in_flight and not net.nodes["reader"].got
 
     network = replace(away, sometimes=[kept, sent_into_the_void])
     real, ideal = check(network), check(replace(network, world="ideal"))
@@ -168,7 +175,7 @@ def test_each_end_detects_a_disconnect_separately_under_realistic_assumptions() 
 
 def test_crashed_node_loses_messages() -> None:
     nodes = {"sender": Sender(("letter",)), "reader": Reader()}
-    down = Network(nodes, moves=[[Crash("reader"), Restart("reader")]], at_last=[arrives])
+    down = Network(nodes, moves=[[Crash("reader"), Restart("reader")]], eventually_always=[arrives])
     assert verdicts(down) == {"arrives": ("Violated", 3)}
 
 
@@ -178,15 +185,15 @@ def test_unreachable_goal_is_reported() -> None:
 
 
 def test_infinite_execution_violates_termination() -> None:
-    result = check(replace(BEATS, at_last=[], rests=True))
+    result = check(replace(BEATS, eventually_always=[], terminates=True))
     verdict = result.verdicts["rests"]
     assert isinstance(verdict, Violated)
     assert verdict.counterexample.loop is not None
-    assert isinstance(check(Network(GREETING, rests=True)).verdicts["rests"], Holds)
+    assert isinstance(check(Network(GREETING, terminates=True)).verdicts["rests"], Holds)
 
 
 def test_property_of_quiescent_states_is_unknown_if_there_are_none() -> None:
-    result = check(replace(BEATS, at_last=[], at_rest=[arrives]))
+    result = check(replace(BEATS, eventually_always=[], when_quiescent=[arrives]))
     assert isinstance(result.verdicts["arrives"], Unknown)
 
 
@@ -207,7 +214,7 @@ def lands(coin: Coin) -> bool:
 
 
 def test_every_nondeterministic_outcome_of_a_handler_is_explored() -> None:
-    result = verdicts(Network({"coin": Coin()}, moves=[Tell("coin", "flip")], sometimes=[lands]))
+    result = verdicts(Network({"coin": Coin()}, moves=[Inject("coin", "flip")], sometimes=[lands]))
     assert result == {"lands": ("Reachable", 1)}
 
 
@@ -222,12 +229,12 @@ def node(**methods: Callable[..., Any]) -> Any:
 
 def with_receive(handler: Callable[..., Any]) -> Network:
     """Return a network that calls this `receive` handler once."""
-    return Network({"a": node(receive=handler), "b": Reader()}, moves=[Tell("a", "x")])
+    return Network({"a": node(receive=handler), "b": Reader()}, moves=[Inject("a", "x")])
 
 
 def test_properties_with_equal_names_are_all_checked() -> None:
     lamp = Network(
-        {"a": Lamp()}, [], [Tell("a", "on")], always=[lambda a: True, lambda a: not a.on]
+        {"a": Lamp()}, [], [Inject("a", "on")], always=[lambda a: True, lambda a: not a.on]
     )
     assert sorted(verdicts(lamp).values()) == [("Holds", None), ("Violated", 1)]
 
@@ -235,7 +242,7 @@ def test_properties_with_equal_names_are_all_checked() -> None:
 def test_fifo_duplicate_does_not_block_later_messages() -> None:
     nodes = {"sender": Sender(("news", "letter")), "reader": Listener()}
     twice = Network(nodes, duplicates=ALL)
-    assert verdicts(replace(twice, at_last=[arrives])) == {"arrives": ("Holds", None)}
+    assert verdicts(replace(twice, eventually_always=[arrives])) == {"arrives": ("Holds", None)}
 
 
 @dataclass(frozen=True)
@@ -252,12 +259,14 @@ class Alternator:
 
 
 def test_message_sent_infinitely_often_eventually_arrives() -> None:
-    net = Network({"sender": Alternator(), "reader": Listener()}, losses=ALL, at_last=[arrives])
+    net = Network(
+        {"sender": Alternator(), "reader": Listener()}, losses=ALL, eventually_always=[arrives]
+    )
     assert verdicts(net) == {"arrives": ("Holds", None)}
 
 
 def test_initial_state_outside_the_constraint_is_excluded() -> None:
-    result = check(Network({"worker": Worker(9)}, within=early, at_last=[done]))
+    result = check(Network({"worker": Worker(9)}, constraint=early, eventually_always=[done]))
     assert result.stats.states == 0
     assert isinstance(result.verdicts["done"], Unknown)
 
@@ -333,7 +342,7 @@ def lit(p: Lamp) -> bool:
         (Network({"a": node(recieve=lambda self, _, m: None)}), "did you mean receive?"),
         (Network({"a": Reader()}, [("a", "z")]), "there is no node 'z', only a"),
         (Network({"a": Reader()}, ["ab"]), "links must contain pairs"),
-        (Network({"a": Reader()}, moves=[Tell("z", 1)]), "there is no node 'z', only a"),
+        (Network({"a": Reader()}, moves=[Inject("z", 1)]), "there is no node 'z', only a"),
         (Network({"a": Reader()}, moves=["a"]), "'a' is not a valid move"),
         (Network({"a": Heart(), "reader": Heart()}), "has no method `receive`"),
         (Network({"a": Reader()}, always=[arrives]), "there is no node 'reader', only a and `net`"),
@@ -347,13 +356,15 @@ def lit(p: Lamp) -> bool:
         (Network({"a": Reader()}, order="random"), "choose from fifo, any"),
         (Network({"a": Reader()}, losses=-1), "a non-negative integer or ALL"),
         (Network({"a": Reader()}, losses="ALL"), "a non-negative integer or ALL"),
-        (Network({"a": Reader()}, moves=Tell("a", "x")), "write moves=[…]"),
+        (Network({"a": Reader()}, moves=Inject("a", "x")), "write moves=[…]"),
         (Network({"a": Reader()}, always=arrives), "always must be a list, got arrives"),
         (Network({"a": Reader()}, leads_to=[arrives, done]), "leads_to must contain pairs"),
         (Network([Reader(), Reader()]), "nodes must be a mapping"),
         (
             Network(
-                {"a": EndlessResender(), "c": Reader()}, [], [Tell("a", "x"), Walk("a", None, "c")]
+                {"a": EndlessResender(), "c": Reader()},
+                [],
+                [Inject("a", "x"), Walk("a", None, "c")],
             ),
             "a.returned keeps resending to a disconnected peer",
         ),
@@ -373,7 +384,7 @@ def test_invalid_model_raises_a_one_line_error(net: Network, message: str) -> No
 
 
 def two_at_once(net: Any) -> bool:
-    return len(net.under_way) < 2
+    return len(net.in_flight) < 2
 
 
 @dataclass(frozen=True)
@@ -399,7 +410,11 @@ class PeerTimerSender:
             "two_at_once is violated if a timer fires while a message is in flight",
         ),
         (
-            Network({"a": PeerTimerSender(), "reader": Reader()}, early=ALL, always=[two_at_once]),
+            Network(
+                {"a": PeerTimerSender(), "reader": Reader()},
+                early_timeouts=ALL,
+                always=[two_at_once],
+            ),
             None,
         ),
     ],
@@ -419,7 +434,7 @@ def got_all(reader: Any) -> bool:
 
 
 def test_synchronous_message_is_delivered_in_the_sending_step() -> None:
-    net = Network(GREETING, at_once=[("sender", "reader")], always=[got_all])
+    net = Network(GREETING, synchronous=[("sender", "reader")], always=[got_all])
     assert check(net).stats.states == 1
     assert verdicts(net) == {"got_all": ("Holds", None)}
 
@@ -446,7 +461,9 @@ def handed_over(net: Any) -> bool:
 
 def test_node_switches_peers_by_closing_one_link_and_opening_another() -> None:
     nodes = {"a": Inn(("reader",)), "b": Inn(), "reader": Roamer()}
-    net = Network(nodes, [("a", "reader")], [Tell("reader", "go")], at_last=[handed_over])
+    net = Network(
+        nodes, [("a", "reader")], [Inject("reader", "go")], eventually_always=[handed_over]
+    )
     assert verdicts(net) == {"handed_over": ("Holds", None)}
 
 
@@ -461,24 +478,24 @@ class Retransmitter:
         return self, [(other, message)]
 
 
-@pytest.mark.parametrize(("loss_told", "verdict"), [(True, "Holds"), (False, "Violated")])
+@pytest.mark.parametrize(("return_lost", "verdict"), [(True, "Holds"), (False, "Violated")])
 def test_lost_messages_return_to_the_sender_if_loss_notification_is_on(
-    loss_told: bool, verdict: str
+    return_lost: bool, verdict: str
 ) -> None:
     nodes = {"sender": Retransmitter(), "reader": Reader()}
-    net = Network(nodes, losses=2, loss_told=loss_told, at_last=[arrives])
+    net = Network(nodes, losses=2, return_lost=return_lost, eventually_always=[arrives])
     assert verdicts(net)["arrives"][0] == verdict
 
 
-def enters(ground: int) -> Change | str:
-    """Open a link while the capacity `ground` is positive."""
-    if ground == 0:
+def enters(environment: int) -> Change | str:
+    """Open a link while the capacity `environment` is positive."""
+    if environment == 0:
         return "there is no room"
-    return Change(opens=[("reader", "a")], tells=[("a", "letter")], ground=ground - 1)
+    return Change(opens=[("reader", "a")], tells=[("a", "letter")], environment=environment - 1)
 
 
-def shrinks(ground: int) -> Change | str:
-    return Change(ground=ground - 1) if ground > 1 else "it is as small as can be"
+def shrinks(environment: int) -> Change | str:
+    return Change(environment=environment - 1) if environment > 1 else "it is as small as can be"
 
 
 @pytest.mark.parametrize(
@@ -486,12 +503,14 @@ def shrinks(ground: int) -> Change | str:
 )
 def test_custom_environment_action_reads_the_environment_state(room: int, reached: str) -> None:
     nodes = {"a": Inn(), "reader": Reader()}
-    net = Network(nodes, [], [enters], ground=room, settles=[shrinks], sometimes=[arrives])
+    net = Network(nodes, [], [enters], environment=room, settles=[shrinks], sometimes=[arrives])
     assert verdicts(net)["arrives"][0] == reached
 
 
 def test_network_is_not_quiescent_while_a_settling_action_is_enabled() -> None:
-    net = Network({"reader": Reader()}, [], ground=3, settles=[shrinks], at_rest=[arrives])
+    net = Network(
+        {"reader": Reader()}, [], environment=3, settles=[shrinks], when_quiescent=[arrives]
+    )
     result = check(net)
     assert result.stats.states == 3
     assert result.stats.quiescent == 1

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import Crash, Network, Node, Restart, Tell, check
+from roamcheck import Crash, Inject, Network, Node, Restart, check
 from roamcheck.nodes.errors import ModelError
 from support.tables import sample
 
-BOTH = [Tell("a", "x"), Tell("b", "y")]
+BOTH = [Inject("a", "x"), Inject("b", "y")]
 engines = pytest.mark.parametrize("engine", ["tabled", "reference"])
 
 
@@ -179,7 +179,7 @@ def test_a_restart_restores_the_original_class():
     def leads_by_election(a):
         return isinstance(a, Candidate) or hasattr(a, "has_won")
 
-    moves = [Tell("a", "x"), Crash("a"), Restart("a")]
+    moves = [Inject("a", "x"), Crash("a"), Restart("a")]
     check(Network({"a": Candidate()}, moves=moves, always=[leads_by_election])).assert_holds()
 
 
@@ -244,8 +244,8 @@ def test_equal_frozen_nodes_are_different_objects(engine):
     [
         (BOTH, True, None),
         ([], False, None),
-        ([Tell("a", "x")], False, "would hold"),
-        ([Tell("b", "y")], True, "would be violated"),
+        ([Inject("a", "x")], False, "would hold"),
+        ([Inject("b", "y")], True, "would be violated"),
     ],
 )
 def test_leads_to_takes_different_names_as_two_nodes(moves, holds, otherwise):
@@ -271,9 +271,9 @@ def test_leads_to_from_a_sender_to_a_receiver_surely_means_two_nodes():
         return receiver.phase == "critical"
 
     nodes = {"a": Process("waiting"), "b": Process()}
-    result = check(Network(nodes, moves=[Tell("b", "y")], leads_to=[(waits, enters)]))
+    result = check(Network(nodes, moves=[Inject("b", "y")], leads_to=[(waits, enters)]))
     assert (result.ok, result.warnings) == (True, ())
-    result = check(Network(nodes, moves=[Tell("a", "x")], leads_to=[(waits, enters)]))
+    result = check(Network(nodes, moves=[Inject("a", "x")], leads_to=[(waits, enters)]))
     result.assert_violated("waits leads to enters")
 
 

@@ -73,7 +73,7 @@ def b_loses(lock):
 def star(lock, client, names, is_synchronous=True, **options):
     links = [(name, "lock") for name in names]
     nodes = {"lock": lock, **dict.fromkeys(names, client)}
-    return Network(nodes, at_once=links if is_synchronous else [], **options)
+    return Network(nodes, synchronous=links if is_synchronous else [], **options)
 
 
 @pytest.mark.parametrize("names", ["abc", "bac"])
@@ -169,7 +169,7 @@ class Log:
 def test_initial_states_are_those_of_all_permutations(seed):
     links = [[("a", "b"), ("c", "d")], [("a", "b"), ("b", "c")], [("a", "b"), ("a", "c")]][seed % 3]
     nodes = {name: Chatter(f"{name}{seed}", tuple("abcd".replace(name, ""))) for name in "abcd"}
-    compiler = NetworkCompiler(Network({**nodes, "log": Log()}, at_once=links))
+    compiler = NetworkCompiler(Network({**nodes, "log": Log()}, synchronous=links))
     (slots,) = compiler.states_before_start()
     expected = {
         identity(compiler.started_state(branch))

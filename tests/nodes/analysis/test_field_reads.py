@@ -156,7 +156,7 @@ def test_any_other_use_means_the_whole_node(function):
 @pytest.mark.parametrize(
     ("function", "expected"),
     [
-        (lambda net: any(message for *_, message in net.under_way), set()),
+        (lambda net: any(message for *_, message in net.in_flight), set()),
         (lambda net: all(net.nodes[name].term for name in sorted(net.nodes)), {"term"}),
         (lambda net: {k: n.log for k, n in net.nodes.items() if k not in net.down}, {"log"}),
         (lambda net: not leaders(net) or leaders(net)[0].term, {"role", "term"}),

@@ -121,7 +121,7 @@ def model(): return Network({{"n": {node}}}, moves=[{move}], {options})
 """
 
 
-def network(code="", node="Idle()", move="Tell('n', 1)", options=""):
+def network(code="", node="Idle()", move="Inject('n', 1)", options=""):
     return NETWORK.format(code=code, node=node, move=move, options=options)
 
 

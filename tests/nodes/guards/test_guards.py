@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from roamcheck import ModelError, Network, Node, Tell, check, replay
+from roamcheck import Inject, ModelError, Network, Node, check, replay
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.objects.references import References
 from support.class_nodes import Program
@@ -62,13 +62,13 @@ def test_property_may_keep_its_own_globals():
         received.append(node.received)
         return True
 
-    network = Network({"node": Collector()}, moves=[Tell("node", 1)], always=[record])
+    network = Network({"node": Collector()}, moves=[Inject("node", 1)], always=[record])
     assert check(network, accept="shared-state").ok
     assert [1] in received
 
 
 def test_assertion_rewritten_by_pytest_is_a_violation():
-    result = check(Network({"node": Collector()}, moves=[[Tell("node", 1), Tell("node", 1)]]))
+    result = check(Network({"node": Collector()}, moves=[[Inject("node", 1), Inject("node", 1)]]))
     assert isinstance(result.failure.error, AssertionError)
 
 

@@ -9,7 +9,7 @@ from threading import Event
 import pytest
 
 import roamcheck
-from roamcheck import Network, Tell
+from roamcheck import Inject, Network
 from roamcheck.nodes.errors import ModelError
 
 
@@ -22,7 +22,7 @@ def check(fields=(), **members):
     fields = [("n", int, 0), ("log", list, field(default_factory=list, compare=False)), *fields]
     members = {"receive": lambda self, sender, message: None, **members}
     kind = make_dataclass("Node", fields, namespace=members, frozen=True)
-    return roamcheck.check(Network({"a": kind()}, moves=[Tell("a", Message())]))
+    return roamcheck.check(Network({"a": kind()}, moves=[Inject("a", Message())]))
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ def test_handler_that_changes_a_standard_object_in_a_field_gets_a_warning():
     event = Event()
     fields = [("event", Event)]
     kind = make_dataclass("Node", fields, namespace={"receive": set_event}, frozen=True)
-    (warning,) = roamcheck.check(Network({"a": kind(event)}, moves=[Tell("a", 0)])).warnings
+    (warning,) = roamcheck.check(Network({"a": kind(event)}, moves=[Inject("a", 0)])).warnings
     assert "changes during the check" in warning
 
 
@@ -59,7 +59,7 @@ def test_describe_is_exempt():
         return "a message"
 
     kind = make_dataclass("Node", [], namespace={"receive": lambda s, _, m: 1 / 0}, frozen=True)
-    result = roamcheck.check(Network({"a": kind()}, moves=[Tell("a", 0)], describe=describe))
+    result = roamcheck.check(Network({"a": kind()}, moves=[Inject("a", 0)], describe=describe))
     assert isinstance(result.failure.error, ZeroDivisionError)
     assert not result.warnings
 
@@ -73,7 +73,7 @@ def test_non_dataclass_node_that_mutates_itself_raises_model_error():
             self.got.append(message)
 
     with pytest.raises(ModelError, match="mutates its node"):
-        roamcheck.check(Network({"a": Sink()}, moves=[Tell("a", "x")]))
+        roamcheck.check(Network({"a": Sink()}, moves=[Inject("a", "x")]))
 
 
 @pytest.mark.parametrize(

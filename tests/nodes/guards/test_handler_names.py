@@ -8,17 +8,17 @@ import pytest
 from roamcheck import (
     Crash,
     Harness,
+    Inject,
     LinkDown,
     LinkUp,
     ModelError,
     Network,
     Node,
     Restart,
-    Tell,
     check,
 )
 
-GO = Tell("a", "go")
+GO = Inject("a", "go")
 REBOOT = [GO, Crash("a"), Restart("a")]
 
 
@@ -273,7 +273,7 @@ def test_message_handler_that_getattr_finds_may_resemble_a_handler(base):
         def on_start(self, sender):
             return self.bump()
 
-    assert is_violated(run(Dispatcher(), Tell("a", "start")))
+    assert is_violated(run(Dispatcher(), Inject("a", "start")))
 
 
 @both_kinds

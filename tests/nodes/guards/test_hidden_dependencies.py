@@ -36,15 +36,15 @@ class Subject(Node):
         self.n += 1
 """
 NETWORK = """
-def move(ground):
-    return Change(ground=min(ground + 1, LAST)) if {move} else 'it is false'
+def move(environment):
+    return Change(environment=min(environment + 1, LAST)) if {move} else 'it is false'
 def is_ok(node):
     return node.ok and bool({property})
 def is_inside(node):
     return bool({within})
 def network():
     return Network(
-        dict(node=Subject()), always=[is_ok], within=is_inside, {moves},
+        dict(node=Subject()), always=[is_ok], constraint=is_inside, {moves},
         harmless={harmless!r},
     )
 """
@@ -69,8 +69,8 @@ def run(tmp_path, monkeypatch):
         calls[role] = "subject(self, self.n)" if role == "handler" else "subject(node, node.n)"
         template = (CLASS if "class" in kind else FROZEN) + NETWORK
         if kind == "move":
-            calls["move"] = "subject(Subject(), ground)"
-        moves = "may=[move], ground=0" if kind == "move" else "moves=[Tell('node', 0)]"
+            calls["move"] = "subject(Subject(), environment)"
+        moves = "may=[move], environment=0" if kind == "move" else "moves=[Inject('node', 0)]"
         source = (
             f"{IMPORTS}from roamcheck import Change\nLAST = {last}\n{module}\n"
             f"def subject(self, n):\n{indent(body, '    ')}\n    return True\n"

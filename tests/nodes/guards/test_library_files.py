@@ -34,7 +34,7 @@ class Plain(Node):
     def receive(self, sender, message): act()
 class Running(Program):
     async def main(self): act()
-def node(): return Network({{"n": Plain()}}, moves=[Tell("n", 1)])
+def node(): return Network({{"n": Plain()}}, moves=[Inject("n", 1)])
 def program(): return Network({{"n": Running()}})
 """
 # What the model does at import, and what it does during the check.

@@ -4,11 +4,11 @@ import weakref
 from dataclasses import dataclass
 from functools import cache
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Inject, Network, Node, check
 
 
 def warnings_of(node, **options):
-    network = Network({"a": node}, moves=[Tell("a", 1)], always=[lambda a: bool(a)], **options)
+    network = Network({"a": node}, moves=[Inject("a", 1)], always=[lambda a: bool(a)], **options)
     return " ".join(check(network).warnings)
 
 

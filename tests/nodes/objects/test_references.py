@@ -119,5 +119,5 @@ def test_violation_that_depends_on_a_standard_library_sentinel_is_found():
     def works(a):
         return not a.has_failed
 
-    net = roamcheck.Network({"a": Configured()}, [], [roamcheck.Tell("a", 1)], always=[works])
+    net = roamcheck.Network({"a": Configured()}, [], [roamcheck.Inject("a", 1)], always=[works])
     assert roamcheck.check(net)[works].trace.length == 1

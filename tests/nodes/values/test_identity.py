@@ -22,7 +22,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import roamcheck
-from roamcheck import ALL, Change, Network, Note, Tell
+from roamcheck import ALL, Change, Inject, Network, Note
 from roamcheck.checker.counterexamples.traces.stored import network_format, network_reader
 from roamcheck.checker.distributed_search.codec import ValueCodec
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
@@ -177,13 +177,13 @@ def network(route, first, second):
 
     def sending(*options, **keywords):
         nodes = {"a": Sender(options), "keeper": Keeper()}
-        return Network(nodes, moves=[Tell("a", "go")], **keywords)
+        return Network(nodes, moves=[Inject("a", "go")], **keywords)
 
-    def switch(ground):
-        return Change(ground=(second,))
+    def switch(environment):
+        return Change(environment=(second,))
 
-    def report(ground):
-        return Change(tells=[("keeper", ground[0])])
+    def report(environment):
+        return Change(tells=[("keeper", environment[0])])
 
     both, alone = (("keeper", first), ("keeper", second)), {"keeper": Keeper()}
     net = {
@@ -193,8 +193,8 @@ def network(route, first, second):
         "unordered": sending(both, order="any"),
         "duplicated": sending(both, order="any", duplicates=ALL),
         "note": sending((Note("keeper", first),), (Note("keeper", second),)),
-        "move": Network(alone, may=[Tell(*send) for send in both]),
-        "ground": Network(alone, moves=[switch, report], ground=(first,)),
+        "move": Network(alone, may=[Inject(*send) for send in both]),
+        "environment": Network(alone, moves=[switch, report], environment=(first,)),
     }[route]
 
     def has_first(keeper):
@@ -227,7 +227,8 @@ def test_equal_values_such_as_1_and_true_give_distinct_states(name):
 
 @pytest.mark.parametrize("name", ["named tuples", "compare=False"])
 @pytest.mark.parametrize(
-    "route", sample(["initial", "fifo", "lossy", "duplicated", "note", "move", "ground"], rows=7)
+    "route",
+    sample(["initial", "fifo", "lossy", "duplicated", "note", "move", "environment"], rows=7),
 )
 def test_equal_but_distinguishable_values_stay_distinct_however_they_reach_a_node(route, name):
     assert_like_distinct_strings(route, PAIRS[name])
@@ -296,7 +297,7 @@ def test_node_without_eq_is_compared_by_fields():
         def receive(self, sender, message):
             return Switch(not self.on)
 
-    net = Network({"a": Switch()}, may=[Tell("a", "flip")])
+    net = Network({"a": Switch()}, may=[Inject("a", "flip")])
     assert [roamcheck.check(net, **options).stats.states for options in ENGINES] == [2, 2, 2]
 
 
@@ -337,7 +338,7 @@ def test_trace_shows_a_change_between_equal_values_of_different_types():
     def never_aborts(keeper):
         return type(keeper.value) is not Abort
 
-    net = Network({"keeper": Keeper(Commit(1))}, moves=[Tell("keeper", Abort(1))])
+    net = Network({"keeper": Keeper(Commit(1))}, moves=[Inject("keeper", Abort(1))])
     trace = roamcheck.check(replace(net, always=[never_aborts]))["never_aborts"].trace
     assert "value Commit(txn=1) → Abort(txn=1)" in str(trace)
 
@@ -372,7 +373,7 @@ def test_constant_nodes_without_eq_are_told_apart(options):
     def never_done(a):
         return not a.is_done
 
-    net = Network({"a": Phase()}, may=[Tell("a", "go")], always=[never_busy, never_done])
+    net = Network({"a": Phase()}, may=[Inject("a", "go")], always=[never_busy, never_done])
     result = roamcheck.check(net, **options)
     assert result["never_busy"].trace is not None
     assert result["never_done"].trace is not None

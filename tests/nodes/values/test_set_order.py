@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import pytest
 
 import roamcheck
-from roamcheck import LATER, Change, Network, Tell
+from roamcheck import LATER, Change, Inject, Network
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.sends import SendOrder
@@ -134,13 +134,13 @@ def test_timers_and_environment_actions_that_depend_on_set_order_are_rejected():
         def timers(self):
             return {next(iter(self.peers)): 1}
 
-    def pick(ground):
-        return Change(tells=[("a", next(iter(ground)))])
+    def pick(environment):
+        return Change(tells=[("a", next(iter(environment)))])
 
     with pytest.raises(ModelError, match=r"Waiter\.timers.*order of a set"):
         roamcheck.check(Network({"a": Waiter(frozenset("xy"), None)}))
     with pytest.raises(ModelError, match=r"pick.*order of a set"):
-        roamcheck.check(Network({"a": Peer()}, moves=[pick], ground=frozenset("xy")))
+        roamcheck.check(Network({"a": Peer()}, moves=[pick], environment=frozenset("xy")))
 
 
 @dataclass(frozen=True)
@@ -157,7 +157,7 @@ def spared(c):
 
 def probing():
     nodes = {"a": Node(frozenset("bcd"), probe), **dict.fromkeys("bcd", Peer())}
-    return Network(nodes, moves=[Tell("a", frozenset("xyz"))], always=[spared])
+    return Network(nodes, moves=[Inject("a", frozenset("xyz"))], always=[spared])
 
 
 def test_violation_that_needs_one_set_iteration_order_is_found():

@@ -38,7 +38,10 @@ def actual(network, **options):
         seen["quiescent"].add(observe(net))
         return True
 
-    observers = {"always": [*network.always, reachable], "at_rest": [*network.at_rest, quiescent]}
+    observers = {
+        "always": [*network.always, reachable],
+        "when_quiescent": [*network.when_quiescent, quiescent],
+    }
     # A second search would show the observers further states. `ONE_SEARCH` skips those for
     # unstated assumptions, and the patch skips the one for cycles that never rest.
     with patch("roamcheck.checker.core.networks.livelock.open_to_doubt", return_value=[]):

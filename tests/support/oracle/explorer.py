@@ -169,8 +169,8 @@ class Graph:
         final = self.final(states)
         scopes = (
             (network.always, states),
-            (network.at_rest, self.quiescent),
-            (network.at_last, final),
+            (network.when_quiescent, self.quiescent),
+            (network.eventually_always, final),
         )
         for props, scope in scopes:
             result |= {p.__name__: verdict(self.violating(p) & scope, scope) for p in props}
@@ -179,7 +179,7 @@ class Graph:
         for p, q in network.leads_to:
             name = f"{p.__name__} leads to {q.__name__}"
             result[name] = verdict(self.avoiding(q) - self.violating(p), final)
-        if network.rests:
+        if network.terminates:
             edges = [(i, e) for i, e in self.inner_edges(states) if e.kind not in (MOVE, OPTIONAL)]
             result["rests"] = verdict(self.on_fair_cycles(edges), final)
         return result

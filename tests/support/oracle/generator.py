@@ -12,6 +12,7 @@ from roamcheck import (
     Close,
     Crash,
     Heal,
+    Inject,
     LinkDown,
     LinkUp,
     Network,
@@ -21,7 +22,6 @@ from roamcheck import (
     ResetTimer,
     Restart,
     Send,
-    Tell,
     Walk,
 )
 
@@ -258,10 +258,10 @@ def avoids(name, phase, prefix):
 
 def properties():
     goals = [(name, phase) for name in "ab" for phase in range(PHASES)]
-    kinds = ("always", "at_rest", "at_last")
+    kinds = ("always", "when_quiescent", "eventually_always")
     result = {kind: [avoids(*goal, kind) for goal in goals] for kind in kinds}
     pairs = [(avoids(*goals[i - 2], "p"), avoids(*goal, "q")) for i, goal in enumerate(goals)]
-    return {**result, "leads_to": pairs, "rests": True}
+    return {**result, "leads_to": pairs, "terminates": True}
 
 
 def random_options(random, names):
@@ -277,23 +277,23 @@ def random_options(random, names):
         "capacity": random.choice((1, 2, 2, 3, ALL)),
     }
     if options["latency"] is None:
-        optional["early"] = (1, ALL)
+        optional["early_timeouts"] = (1, ALL)
     if options["transport"] == "link":
         duplicates = (1,) if options["latency"] else (1, ALL)
-        optional |= {"losses": (1, ALL), "duplicates": duplicates, "loss_told": (True,)}
-        optional |= {"order": ("any",), "world": ("ideal",), "at_once": ([tuple(names[-2:])],)}
+        optional |= {"losses": (1, ALL), "duplicates": duplicates, "return_lost": (True,)}
+        optional |= {"order": ("any",), "world": ("ideal",), "synchronous": ([tuple(names[-2:])],)}
     options |= {
         key: random.choice(values) for key, values in optional.items() if random.random() < 0.2
     }
     if "partitions" in options:
-        options.pop("at_once", None)
+        options.pop("synchronous", None)
     return options
 
 
 def random_moves(random, names, may_partition):
     """Return a short sequence of moves."""
     a, b, *rest = random.sample(names, len(names))
-    sequences = [[Tell(a, "x")], [Crash(a), Restart(a)], [LinkDown(a, b), LinkUp(a, b)]]
+    sequences = [[Inject(a, "x")], [Crash(a), Restart(a)], [LinkDown(a, b), LinkUp(a, b)]]
     sequences += [[LinkDown(a, b), LinkUp(b, a)], [LinkUp(a, b)]]
     sequences += [[LinkDown(a, c), Walk(a, b, c)] for c in rest]
     if may_partition:
@@ -305,7 +305,7 @@ def random_network(seed):
     random = Random(seed)
     names = random.choice(("ab", "ab", "ab", "abc"))
     options = random_options(random, names)
-    excluded = ("later", "choice", "endless") if "at_once" in options else ()
+    excluded = ("later", "choice", "endless") if "synchronous" in options else ()
     features = tuple(f for f in FEATURES if random.random() < 0.4 and f not in excluded)
     if "reset" in features or random.random() < 0.4:
         features += ("timers",)
@@ -319,7 +319,7 @@ def random_network(seed):
         cls = random.choice((Automaton, Automaton, ReturningAutomaton))
         nodes[name] = cls(seed, name, peers, recipients, features, fuel=random.choice((0, 1, 2)))
     may, *moves = (
-        random_moves(random, names, "at_once" not in options)
+        random_moves(random, names, "synchronous" not in options)
         for _ in range(random.choice((1, 2, 2, 3)))
     )
     if random.random() < 0.25:
@@ -332,7 +332,7 @@ def keyed_network(seed):
     network = random_network(seed)
     random = Random(f"keys {seed}")
     names = [*network.nodes]
-    links = [link for link in network.links if link not in network.at_once]
+    links = [link for link in network.links if link not in network.synchronous]
     channels = [*links, *(link[::-1] for link in links), ("a", "a")]
     keys = {
         "crashes": [*names, *combinations(names, 2), tuple(names)],
@@ -354,7 +354,7 @@ def restless_network(seed):
     """Return a random network with any number of optional moves, few of them at once."""
     network = random_network(seed)
     random = Random(f"concurrent {seed}")
-    sequences = (random_moves(random, [*network.nodes], not network.at_once) for _ in range(2))
+    sequences = (random_moves(random, [*network.nodes], not network.synchronous) for _ in range(2))
     return replace(
         network,
         moves=network.moves[:1] if random.random() < 0.2 else [],
@@ -411,7 +411,7 @@ def lossy_network(seed):
         "duplicates": (1,),
         "crashes": (1, {"b": 1}, {"b": ALL}),
         "partitions": (1,),
-        "loss_told": (True,),
+        "return_lost": (True,),
         "losses": (1, ALL),  # the rates replace it
         "latency": (1, (1, 1)),
         "moves": ([random_moves(random, names, may_partition=True)],),

@@ -177,11 +177,13 @@ class LossyGraph(Graph, Process):
         """Return the odds that each property is violated, by name."""
         network, bad = self.network, self.violating
         result = {p.__name__: self.invariant(bad(p)) for p in network.always}
-        result |= {p.__name__: self.invariant(bad(p) & self.quiescent) for p in network.at_rest}
-        result |= {p.__name__: self.eventually_always(bad(p)) for p in network.at_last}
+        result |= {
+            p.__name__: self.invariant(bad(p) & self.quiescent) for p in network.when_quiescent
+        }
+        result |= {p.__name__: self.eventually_always(bad(p)) for p in network.eventually_always}
         for p, q in network.leads_to:
             result[f"{p.__name__} leads to {q.__name__}"] = self.leads_to(bad(p), bad(q))
-        return result | ({"rests": self.termination()} if network.rests else {})
+        return result | ({"rests": self.termination()} if network.terminates else {})
 
 
 class LossyScenario(Process):

@@ -3,7 +3,7 @@
 from itertools import combinations, permutations, product
 from typing import Any, NamedTuple
 
-from roamcheck import ALL, Close, Crash, Heal, Open, Partition, Restart, Tell, Walk
+from roamcheck import ALL, Close, Crash, Heal, Inject, Open, Partition, Restart, Walk
 from support.oracle.world import require, without
 
 PROTOCOL, MOVE, OPTIONAL, FAULT, FAIR_LOSS = "protocol", "move", "optional", "fault", "fair loss"
@@ -38,7 +38,7 @@ def candidates(world):
 def node_steps(world, name):
     for timer, earliest, latest in world["timers", name]:
         if is_premature(world, name, timer):
-            yield Step(FAULT, (paid, "early", timeout, name, timer))
+            yield Step(FAULT, (paid, "early_timeouts", timeout, name, timer))
         elif not earliest:
             fairness = ("timer", name, timer, timer in world["flipped", name])
             yield Step(PROTOCOL, (timeout, name, timer), fairness, not latest, may_recur=True)
@@ -156,7 +156,15 @@ def charged(world, budget, place, *call):
 
 def start(world):
     network = world.network
-    budgets = ("losses", "duplicates", "early", "at_most", "partitions", "disconnects", "crashes")
+    budgets = (
+        "losses",
+        "duplicates",
+        "early_timeouts",
+        "at_most",
+        "partitions",
+        "disconnects",
+        "crashes",
+    )
     for budget in (*budgets, "concurrent_moves"):
         value = getattr(network, budget)
         if isinstance(value, dict):
@@ -167,7 +175,7 @@ def start(world):
         for pair in permutations(link):
             world.link_initially(*pair)
     world.update({("node", name): node for name, node in network.nodes.items()})
-    orders = [*permutations(network.nodes)] if network.at_once else [network.nodes]
+    orders = [*permutations(network.nodes)] if network.synchronous else [network.nodes]
     for name in world.choose(orders):
         world.call(name, "start")
 
@@ -198,7 +206,7 @@ def arrive(world, sender, to, message):
 
 def lose(world, sender, to, index):
     message = take(world, ("channel", sender, to), index).value
-    if world.network.loss_told:
+    if world.network.return_lost:
         world.call(sender, "returned", to, message)
 
 
@@ -273,7 +281,7 @@ def listed_move(world, index):
 
 def apply_move(world, move):
     match move:
-        case Tell(to, message):
+        case Inject(to, message):
             require(not world["down", to])
             world.call(to, "receive", None, message, connection=None)
         case Walk(who, leaves, joins):

@@ -19,7 +19,7 @@ class LinkWorld(World):
 
     def transmit(self, sender, to, item, connection):
         is_live = self["live", sender, to]
-        if is_live and {sender, to} in map(set, self.network.at_once):
+        if is_live and {sender, to} in map(set, self.network.synchronous):
             self.synchronous.append((to, "receive", sender, item.value))
         elif is_live or self.has_handler(sender, "returned") or not self.is_timed:
             self["channel", sender, to] += (item,)
@@ -52,7 +52,7 @@ class LinkWorld(World):
     def disconnect(self, a, b):
         self.end(a, b)
         if self.network.world == "ideal":
-            first, second = self.choose([(a, b), (b, a)]) if self.network.at_once else (a, b)
+            first, second = self.choose([(a, b), (b, a)]) if self.network.synchronous else (a, b)
             self.notice(first, second)
             self.notice(second, first)
 

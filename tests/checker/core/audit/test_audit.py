@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from roamcheck import LATER, Crash, Network, Node, Restart, Tell, UsageError, check
+from roamcheck import LATER, Crash, Inject, Network, Node, Restart, UsageError, check
 from roamcheck.checker.core.audit.lockstep import Lockstep
 from roamcheck.checker.engines.memoized import memo_tables, predicate_memo
 from roamcheck.checker.loader import load
@@ -38,7 +38,7 @@ def fails_at_once(n):
 
 
 def counter(**options):
-    return Network({"n": Counter()}, moves=[[Tell("n", 1), Tell("n", 2)]], **options)
+    return Network({"n": Counter()}, moves=[[Inject("n", 1), Inject("n", 2)]], **options)
 
 
 @pytest.fixture
@@ -95,13 +95,13 @@ def test_the_command_exits_with_3_and_fits_80_columns(blind_search, tmp_path, mo
     monkeypatch.setenv("COLUMNS", "80")
     model = tmp_path / "model.py"
     model.write_text(
-        "from roamcheck import Network, Node, Tell\n"
+        "from roamcheck import Network, Node, Inject\n"
         "class N(Node):\n"
         "    def __init__(self): self.log = []\n"
         "    def receive(self, sender, message): self.log.append(message)\n"
         "def is_empty(n): return not n.log\n"
         "def network():\n"
-        "    return Network({'n': N()}, moves=[Tell('n', 'long ' * 90)], always=[is_empty])\n"
+        "    return Network({'n': N()}, moves=[Inject('n', 'long ' * 90)], always=[is_empty])\n"
     )
     report = tmp_path / "report.json"
     run = command("check", str(model), "--json", str(report), "--traces", str(tmp_path))
@@ -198,7 +198,7 @@ def changes_its_argument(n):
 @pytest.mark.parametrize("kind", [Picky, Generating, Follower])
 @pytest.mark.parametrize("invariant", [is_natural, changes_its_argument])
 def test_legitimate_differences_raise_no_alarm(kind, invariant):
-    moves = [Tell("n", "a"), Tell("n", "b"), Tell("n", "late"), [Crash("n"), Restart("n")]]
+    moves = [Inject("n", "a"), Inject("n", "b"), Inject("n", "late"), [Crash("n"), Restart("n")]]
     network = Network({"n": kind()}, moves=moves, always=[invariant])
     result = check(network, audit=60, accept="property-state:changes_its_argument")
     assert result.ok, result
@@ -220,7 +220,7 @@ def test_a_class_parameter_keeps_a_node_that_has_left_the_class():
     def is_young(worker: Worker):
         return worker.count < 9
 
-    network = Network({"n": Worker()}, moves=[Tell("n", "retire")], within=is_young)
+    network = Network({"n": Worker()}, moves=[Inject("n", "retire")], constraint=is_young)
     result = check(network, accept="tight-bound")
     assert result.ok, result
     assert result.stats.states == 1
@@ -234,7 +234,7 @@ class Raising(Node):
 
 
 def test_an_exception_that_the_search_has_reported_is_no_disagreement():
-    moves = [Tell("n", "good"), Tell("n", "bad")]
+    moves = [Inject("n", "good"), Inject("n", "bad")]
     result = check(Network({"n": Raising()}, moves=moves, always=[is_natural]))
     assert result["no_exception"].failed
     assert result["is_natural"].ok

@@ -23,7 +23,7 @@ def is_unfinished(dice):
 
 
 def test_an_execution_keeps_one_object():
-    network = Network({"dice": Dice()}, at_rest=[is_unfinished])
+    network = Network({"dice": Dice()}, when_quiescent=[is_unfinished])
     builder = check(network).system.builder()
 
     def execute(model):

@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Inject, Network, Node, check
 from roamcheck.checker.engines.memoized import memo_tables, predicate_memo
 from roamcheck.model.classes import merging, views
 from roamcheck.model.compiler.predicates import projections
@@ -12,7 +12,7 @@ from roamcheck.nodes.objects import thawing, traversal
 
 
 def told(node, *messages, **options):
-    return Network({"n": node}, moves=[[Tell("n", message) for message in messages]], **options)
+    return Network({"n": node}, moves=[[Inject("n", message) for message in messages]], **options)
 
 
 class Counter(Node):
@@ -152,7 +152,7 @@ def projection_keeps_only_a_length(patch):
         return lambda node: (len(node.log),)
 
     patch.setattr(projections, "field_getter", getter)
-    moves = [Tell("n", "a"), Tell("n", "x")]
+    moves = [Inject("n", "a"), Inject("n", "x")]
     return Network({"n": FrozenLog()}, may=moves, at_most=1, always=[has_no_x])
 
 
@@ -163,13 +163,13 @@ def projection_puts_all_values_in_one_class(patch):
 
 def memo_of_handlers_ignores_the_message(patch):
     patch.setattr(merging, "call_key", lambda call: call.event)
-    moves = [Tell("n", "a"), Tell("n", "x")]
+    moves = [Inject("n", "a"), Inject("n", "x")]
     return Network({"n": Log()}, may=moves, at_most=1, always=[has_no_x])
 
 
 def memo_of_steps_ignores_the_node(patch):
     wrap(patch, memo_tables.MemoTables, "key_function", lambda *_: lambda row: None)
-    return Network({"n": FrozenLog()}, may=[Tell("n", 1)], at_most=3, always=[is_below_limit])
+    return Network({"n": FrozenLog()}, may=[Inject("n", 1)], at_most=3, always=[is_below_limit])
 
 
 def memo_of_steps_loses_a_step(patch):

@@ -20,7 +20,7 @@ EXAMPLES = Path(__file__).parents[4] / "examples"
 BY_ADDRESS = """
 from dataclasses import dataclass
 from enum import Enum
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 NOTHING = object()
 Colour = Enum("Colour", "RED")
@@ -37,7 +37,7 @@ class Box:
         return Box(message)
 
 def model():
-    moves = (Tell("box", item) for item in (Colour.RED, Token(), lambda: 0))
+    moves = (Inject("box", item) for item in (Colour.RED, Token(), lambda: 0))
     return Network({"box": Box()}, [], moves, always=[lambda box: True])
 """
 

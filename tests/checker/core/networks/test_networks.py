@@ -11,10 +11,10 @@ from phone import call
 
 from roamcheck import (
     ALL,
+    Inject,
     Network,
     Open,
     ReplayMismatch,
-    Tell,
     UsageError,
     check,
     load,
@@ -47,16 +47,18 @@ def unlinked(net):
     return not net.links
 
 
-def dialling(moves=(Tell("a", 1), Tell("a", 2)), **properties):  # noqa: B008
+def dialling(moves=(Inject("a", 1), Inject("a", 2)), **properties):  # noqa: B008
     return Network({"a": Dialler(), "b": Dialler()}, [], moves, **properties)
 
 
 NETWORKS = {
-    "invariant and at_last": cafe(losses=1),
+    "invariant and eventually_always": cafe(losses=1),
     "leads_to": ewd840(3, whitens=False),
-    "strong fairness": replace(lossy_link(losses=ALL), rests=True),
-    "branches and links": dialling(at_rest=[unlinked], sometimes=[lambda a: len(a.got) == 2]),
-    "state constraint": dialling(always=[in_order], within=lambda a: len(a.got) < 2),
+    "strong fairness": replace(lossy_link(losses=ALL), terminates=True),
+    "branches and links": dialling(
+        when_quiescent=[unlinked], sometimes=[lambda a: len(a.got) == 2]
+    ),
+    "state constraint": dialling(always=[in_order], constraint=lambda a: len(a.got) < 2),
 }
 
 
@@ -89,7 +91,7 @@ def test_search_tries_the_hypothesis_example_database_first(tmp_path):
 
 def test_environment_actions_in_a_nested_list_happen_in_order():
     check(dialling(always=[in_order])).assert_violated(in_order, within=2)
-    check(dialling([[Tell("a", 1), Tell("a", 2)]], always=[in_order])).assert_holds()
+    check(dialling([[Inject("a", 1), Inject("a", 2)]], always=[in_order])).assert_holds()
 
 
 def test_replay_rejects_a_truncated_or_edited_trace_and_a_weakened_property(tmp_path):
@@ -110,7 +112,7 @@ def test_replay_rejects_a_truncated_or_edited_trace_and_a_weakened_property(tmp_
 
     trace.save(path)
     with pytest.raises(ReplayMismatch, match="holds at its end"):
-        replay(path, replace(call(), at_last=[rings_once]))
+        replay(path, replace(call(), eventually_always=[rings_once]))
 
 
 def test_saving_a_trace_overwrites_only_a_trace_of_the_same_model(tmp_path):
@@ -135,7 +137,7 @@ def test_reference_engine_checks_liveness_of_a_network():
 
 
 def test_check_result_is_falsy_when_violated_and_escapes_html():
-    result = check(dialling([Tell("a", "<u>")], always=[lambda a: not a.got]))
+    result = check(dialling([Inject("a", "<u>")], always=[lambda a: not a.got]))
     assert not result
     assert "&lt;u&gt;" in result._repr_html_()
     assert "<u>" not in result._repr_html_()

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import Network, Node, Tell, check
+from roamcheck import Inject, Network, Node, check
 from roamcheck.checker.core.results import assembly
 from roamcheck.checker.core.results.result import PropertyResult
 from roamcheck.checker.verdicts.verdict import Holds, Suspected, Unknown, Violated
@@ -31,7 +31,7 @@ def test_bounds_limit_only_a_verdict_without_a_trace():
     def small(a):
         return a.count < 2
 
-    moves = [Tell("a", n) for n in range(3)]
+    moves = [Inject("a", n) for n in range(3)]
     network = Network({"a": Counter()}, [], moves, always=[below_one, below_five], constraint=small)
     result = check(network)
     assert result["below_one"].bounds is None
@@ -67,7 +67,7 @@ def not_negative(a):
 
 
 def passed():
-    return check(Network({"a": Counter()}, [], [Tell("a", 0)], always=[not_negative]))
+    return check(Network({"a": Counter()}, [], [Inject("a", 0)], always=[not_negative]))
 
 
 def test_a_verdict_of_the_search_beyond_an_exception_excludes_exceptions():

@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from roamcheck import Network, Node, Open, Tell, Walk, check
+from roamcheck import Inject, Network, Node, Open, Walk, check
 from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.app.pages.explorer import Explorer
@@ -176,7 +176,7 @@ def test_tcp_is_advised_only_to_a_network_that_can_use_it(options, is_advised):
     def anything(a):
         return bool(a)
 
-    moves = [[Walk("a", "b", "c"), Walk("a", "c", "b"), Tell("a", "done")]]
+    moves = [[Walk("a", "b", "c"), Walk("a", "c", "b"), Inject("a", "done")]]
     nodes = dict.fromkeys("abc", Quiet())
     network = Network(nodes, [("a", "b")], moves, always=[anything], **options)
     result = check(network, accept="transport")  # so no second search settles the doubt

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from roamcheck import ALL, Network, Node, Tell, check, replay, search, simulate
+from roamcheck import ALL, Inject, Network, Node, check, replay, search, simulate
 from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.checker.counterexamples.presenter import export
@@ -122,7 +122,7 @@ def test_each_message_arrives_on_the_connection_on_which_it_left(seed, tmp_path)
 
 
 def test_a_saved_trace_with_parallel_connections_replays(tmp_path):
-    network = peers(is_strict=True, at_last=[connected])
+    network = peers(is_strict=True, eventually_always=[connected])
     trace = check(network).traces["connected"]
     path = tmp_path / "trace.jsonl"
     trace.save(path)
@@ -188,7 +188,7 @@ def test_a_message_keeps_its_arrival_time_when_another_connection_opens_or_ends(
         draws[self] += sum(time not in known for times in self.arrivals.values() for time in times)
 
     monkeypatch.setattr(Scheduler, "track_messages", counting)
-    network = peers(is_strict=True, latency=latency, at_last=[connected])
+    network = peers(is_strict=True, latency=latency, eventually_always=[connected])
     simulate(network, runs=60)
     assert max(draws.values()) == 4  # a greeting from each end of each
 
@@ -212,7 +212,7 @@ def anything(a):
 
 def repeated_dials(**options):
     nodes = {"a": Dialler(), "b": Listener()}
-    moves = [Tell("a", "first"), Tell("a", "second")]
+    moves = [Inject("a", "first"), Inject("a", "second")]
     return Network(nodes, [], moves, transport="tcp", always=[anything], **options)
 
 

@@ -19,7 +19,7 @@ SAMPLES = Path(__file__).parents[3] / "compat" / "samples" / "c5a61bd"
 TEXT = "</script>[/x][red] :smile: \x1b[31m\r\x00\x9b\u2028"
 MODEL = """
 from dataclasses import dataclass
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 
 @dataclass(frozen=True)
 class Node:
@@ -34,7 +34,7 @@ def model(remark=""):
         return not b.got or TEXT
 
     quiet.__name__ = "/../../" + TEXT
-    return Network({NAME: Node("b"), "b": Node()}, None, [Tell(NAME, TEXT)], always=[quiet])
+    return Network({NAME: Node("b"), "b": Node()}, None, [Inject(NAME, TEXT)], always=[quiet])
 """
 
 

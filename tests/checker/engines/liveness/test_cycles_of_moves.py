@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from roamcheck import Network, Tell, check
+from roamcheck import Inject, Network, check
 
 
 @dataclass(frozen=True)
@@ -30,6 +30,6 @@ def warm(lamp):
 @pytest.mark.parametrize(("bound", "exit_code"), [({}, 1), ({"at_most": 2}, 0)])
 def test_only_endless_moves_prevent_convergence(bound, exit_code, engine):
     network = Network(
-        {"lamp": Lamp()}, may=[Tell("lamp", "switch")], eventually_always=[warm], **bound
+        {"lamp": Lamp()}, may=[Inject("lamp", "switch")], eventually_always=[warm], **bound
     )
     assert check(network, engine=engine).exit_code == exit_code

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 import roamcheck
-from roamcheck import ALL, LATER, Network, Tell
+from roamcheck import ALL, LATER, Inject, Network
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.liveness import lasso
 from support.tables import sample
@@ -48,7 +48,9 @@ def negative(a):
 
 
 def test_timer_that_can_fire_forever_without_effect_violates_liveness(check):
-    result = check(automaton(lambda n: [] if n else [0, 1], at_last=[finished], rests=True))
+    result = check(
+        automaton(lambda n: [] if n else [0, 1], eventually_always=[finished], terminates=True)
+    )
     result.assert_violated("finished", "rests", within=1)
     assert "finished is violated: it is false for a in a cycle" in str(result.traces["finished"])
 
@@ -59,7 +61,9 @@ def test_endless_messages_to_self_violate_termination(check):
         def receive(self, sender, message):
             return self, [("a", message)]
 
-    check(Network({"a": Echo()}, moves=[Tell("a", "job")], rests=True)).assert_violated("rests")
+    check(Network({"a": Echo()}, moves=[Inject("a", "job")], terminates=True)).assert_violated(
+        "rests"
+    )
 
 
 @dataclass(frozen=True)
@@ -101,11 +105,11 @@ def served(server):
 
 @pytest.mark.parametrize("duplicates", [0, 1, ALL])
 @pytest.mark.parametrize("order", ["fifo", "any"])
-@pytest.mark.parametrize("kind", ["at_last", "at_rest"])
+@pytest.mark.parametrize("kind", ["eventually_always", "when_quiescent"])
 def test_liveness_is_violated_if_progress_needs_a_duplicated_message(
     check, duplicates, order, kind
 ):
-    nodes, moves = {"client": Client(), "server": Server()}, [Tell("server", "boot")]
+    nodes, moves = {"client": Client(), "server": Server()}, [Inject("server", "boot")]
     network = Network(nodes, moves=moves, order=order, duplicates=duplicates, **{kind: [served]})
     check(network).assert_violated("served")
 
@@ -113,18 +117,27 @@ def test_liveness_is_violated_if_progress_needs_a_duplicated_message(
 @pytest.mark.parametrize("losses", [0, 1, ALL])
 def test_allowing_message_loss_does_not_hide_a_liveness_violation(check, losses):
     nodes = {"client": RetryingClient(), "server": DutyCycled()}
-    check(Network(nodes, losses=losses, loss_told=True, at_last=[served])).assert_violated("served")
+    check(
+        Network(nodes, losses=losses, return_lost=True, eventually_always=[served])
+    ).assert_violated("served")
 
 
 @pytest.mark.parametrize("order", ["fifo", "any"])
 def test_message_that_is_retransmitted_forever_is_delivered(check, order):
     nodes = {"client": RetryingClient(), "server": Server(up=True)}
-    network = Network(nodes, order=order, losses=ALL, loss_told=True, at_last=[served], rests=True)
+    network = Network(
+        nodes,
+        order=order,
+        losses=ALL,
+        return_lost=True,
+        eventually_always=[served],
+        terminates=True,
+    )
     assert check(network).ok
 
 
 def ring_with_shortcut():
-    return automaton(lambda n: [(n + 1) % 20, *[1] * (n == 2)], rests=True)
+    return automaton(lambda n: [(n + 1) % 20, *[1] * (n == 2)], terminates=True)
 
 
 def test_termination_counterexample_is_the_shortest_lasso(check):
@@ -140,14 +153,16 @@ def test_lasso_is_not_marked_shortest_when_minimization_hits_its_work_limit(chec
 
 @pytest.mark.parametrize("limit", sample([{"max_states": 30}, {"max_depth": 10}], rows=3))
 def test_search_stopped_by_a_limit_checks_liveness_on_the_expanded_states(check, limit):
-    cyclic = automaton(lambda n: [n + 1, *[1] * (n == 2)], at_last=[negative])
+    cyclic = automaton(lambda n: [n + 1, *[1] * (n == 2)], eventually_always=[negative])
     check(cyclic, **limit).assert_violated("negative", within=3)
-    acyclic = automaton(lambda n: [n + 1], at_last=[negative])
+    acyclic = automaton(lambda n: [n + 1], eventually_always=[negative])
     assert check(acyclic, **limit)["negative"].status == "unknown"
 
 
 def test_verdict_states_that_a_constraint_pruned_the_search(check):
-    network = automaton(lambda n: [] if n == 1 else [1, n + 2], at_last=[finished], within=small)
+    network = automaton(
+        lambda n: [] if n == 1 else [1, n + 2], eventually_always=[finished], constraint=small
+    )
     result = check(network)
     assert result.ok
     assert result["finished"].bounded
@@ -156,12 +171,14 @@ def test_verdict_states_that_a_constraint_pruned_the_search(check):
 
 
 def test_state_constraint_that_prunes_nothing_gives_no_warning(check):
-    result = check(automaton(lambda n: [] if n else [1], at_last=[finished], within=small))
+    result = check(
+        automaton(lambda n: [] if n else [1], eventually_always=[finished], constraint=small)
+    )
     assert (result["finished"].bounded, [*result.warnings]) == (False, [])
 
 
 def test_liveness_is_unknown_if_every_fair_execution_leaves_the_constraint(check):
-    result = check(automaton(lambda n: [n + 1], at_last=[negative], within=small))
+    result = check(automaton(lambda n: [n + 1], eventually_always=[negative], constraint=small))
     assert result["negative"].status == "unknown"
 
 
@@ -176,11 +193,11 @@ def test_environment_action_that_never_happens_gives_a_warning(check):
         def receive(self, sender, message):
             return LATER
 
-    result = check(Network({"a": Deaf()}, moves=[Tell("a", "go")], rests=True))
+    result = check(Network({"a": Deaf()}, moves=[Inject("a", "go")], terminates=True))
     assert any("never happens" in warning for warning in result.warnings)
 
 
 def test_idle_timer_does_not_hide_a_deadlock_from_at_rest(check):
-    network = automaton({0: [1, 2], 1: [], 2: [2]}.get, at_rest=[finished])
+    network = automaton({0: [1, 2], 1: [], 2: [2]}.get, when_quiescent=[finished])
     check(network).assert_violated("finished", within=1)
     roamcheck.search(network, strategy="random", examples=20).assert_violated("finished")

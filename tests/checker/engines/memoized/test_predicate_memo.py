@@ -85,11 +85,11 @@ PROPERTIES = {
         one_marked_in_net,
         lambda a: a.ticks != 4,
         lambda a, b, c: one_marked(a, b) or one_marked(b, c),
-        lambda net: not (net.under_way or net.down),
+        lambda net: not (net.in_flight or net.down),
         lambda net: ("a", "c") in net.links,
         lambda net: "True" not in str(vars(net.nodes["c"])),
     ],
-    "at_rest": [one_marked],
+    "when_quiescent": [one_marked],
     "sometimes": [lambda a, net: is_marked(a) and is_marked(net.nodes["c"])],
 }
 COUNTERS = dict.fromkeys("abc", Counter())
@@ -99,11 +99,13 @@ NETWORKS = {
     "faults": Network(COUNTERS, moves=[Crash("b"), LinkDown("a", "c")], **PROPERTIES),
     "class nodes": Network({name: MutableCounter() for name in "abc"}, **PROPERTIES),
     "classes vary": Network([COUNTERS, MIXED], always=[sender_unmarked, passed_twice]),
-    "bound on a node": Network(MIXED, within=lambda c: not is_marked(c), **PROPERTIES),
-    "bound on a pair": Network(MIXED, within=one_marked, **PROPERTIES),
-    "bound on net": Network(MIXED, within=one_marked_in_net, **PROPERTIES),
+    "bound on a node": Network(MIXED, constraint=lambda c: not is_marked(c), **PROPERTIES),
+    "bound on a pair": Network(MIXED, constraint=one_marked, **PROPERTIES),
+    "bound on net": Network(MIXED, constraint=one_marked_in_net, **PROPERTIES),
     "liveness": Network(
-        MIXED, at_last=[one_marked_in_net], leads_to=[(lambda a: is_marked(a), one_marked)]
+        MIXED,
+        eventually_always=[one_marked_in_net],
+        leads_to=[(lambda a: is_marked(a), one_marked)],
     ),
 }
 

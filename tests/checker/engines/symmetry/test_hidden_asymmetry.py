@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from roamcheck import ModelError, Network, Tell, check
+from roamcheck import Inject, ModelError, Network, check
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ def bounds_a(a, b):
 def test_the_declaration_is_refused(prop, keyword):
     network = Network(
         {"a": Counter(), "b": Counter()},
-        may=[Tell("a", "go"), Tell("b", "go")],
+        may=[Inject("a", "go"), Inject("b", "go")],
         at_most=2,
         symmetric=[("a", "b")],
         **{keyword: [prop]},

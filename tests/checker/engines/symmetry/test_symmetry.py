@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import ModelError, Network, Node, Tell, check, load, replay, search
+from roamcheck import Inject, ModelError, Network, Node, check, load, replay, search
 
 ROOT = Path(__file__).parents[4]
 NAMES = ("a", "b", "c")
@@ -36,7 +36,7 @@ def small(node: Counter):
 def counters(**options):
     defaults = {
         "nodes": dict.fromkeys(NAMES, Counter()),
-        "moves": [Tell(name, "go") for name in NAMES],
+        "moves": [Inject(name, "go") for name in NAMES],
         "always": [small],
         "symmetric": [NAMES],
     }
@@ -44,7 +44,7 @@ def counters(**options):
 
 
 def relayed(choose):
-    return {"nodes": {**counters().nodes, "relay": Relay()}, "moves": [Tell("relay", choose)]}
+    return {"nodes": {**counters().nodes, "relay": Relay()}, "moves": [Inject("relay", choose)]}
 
 
 def assert_not_applied(result, reason):
@@ -97,13 +97,13 @@ def test_lamport_mutex_with_frozensets_is_refused_for_its_tie_break(tmp_path):
         ({"symmetric": [("a", "b"), ("b", "c")]}, "lists b twice"),
         ({"links": [("a", "b")]}, "links has"),
         ({"synchronous": [("a", "b")]}, "synchronous has"),
-        ({"moves": [[Tell(name, "go") for name in NAMES]]}, "no counterpart"),
-        ({"may": [Tell("c", "go")]}, "no counterpart"),
+        ({"moves": [[Inject(name, "go") for name in NAMES]]}, "no counterpart"),
+        ({"may": [Inject("c", "go")]}, "no counterpart"),
         ({"always": [lambda c: c.count < 1]}, "applies to c, not to b"),
         # Two swaps separate the violation from the explored state (1, 0, 0).
         ({"always": [lambda a, b, c: c.count <= a.count + b.count]}, "another for"),
         ({"always": [lambda a, b, c: a.is_odd or not c.count]}, "another for"),
-        ({"within": lambda net: not net.nodes["c"].count}, "constraint has one result"),
+        ({"constraint": lambda net: not net.nodes["c"].count}, "constraint has one result"),
         (relayed(lambda: "c"), r"relay\.receive.* sends \('c', 'go'\)"),
     ],
 )
@@ -141,7 +141,7 @@ class Fragile(Node):
 
 @pytest.mark.parametrize("kind", [Counter, Fragile])
 def test_exception_has_a_shortest_trace(kind):
-    moves = [[Tell(name, "go"), Tell(name, "fail")] for name in NAMES]
+    moves = [[Inject(name, "go"), Inject(name, "fail")] for name in NAMES]
     result = check(counters(nodes={name: kind() for name in NAMES}, moves=moves, always=[]))
     assert result["no_exception"].caption() == "a shortest counterexample, 2 steps"
     assert result.stats.reductions == ("symmetry",)
@@ -159,8 +159,8 @@ class Returning(Fragile):
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        ({"at_last": [small]}, "liveness"),
-        ({"rests": True}, "liveness"),
+        ({"eventually_always": [small]}, "liveness"),
+        ({"terminates": True}, "liveness"),
         ({"symmetric": [("a",)]}, "two nodes"),
         ({"nodes": dict.fromkeys(NAMES, Ignoring())}, "ignore"),
         ({"nodes": dict.fromkeys(NAMES, Returning()), "order": "any", "disconnects": 1}, "sorted"),
@@ -178,7 +178,7 @@ def test_other_searches_say_that_they_do_not_use_it():
 
 
 def test_safety_property_is_reduced_when_selected_alone():
-    assert check(counters(rests=True), properties=["small"]).stats.states == 4
+    assert check(counters(terminates=True), properties=["small"]).stats.states == 4
 
 
 @pytest.mark.parametrize("folder", ["examples", "examples/classes"])

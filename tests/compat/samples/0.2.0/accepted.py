@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from functools import cache
 from queue import Queue
 
-from roamcheck import Change, Network, Node, Tell
+from roamcheck import Change, Network, Node, Inject
 
 log = logging.getLogger(__name__)
-MOVES = [Tell("a", 1), Tell("a", 2)]
+MOVES = [Inject("a", 1), Inject("a", 2)]
 
 
 def small(a):
@@ -84,11 +84,11 @@ def timed_property():
 
 
 def timed_move():
-    def move(ground):
+    def move(environment):
         timed(0)
         return Change(tells=[("a", 1)])
 
-    return network(Counter(), moves=[move], ground=0)
+    return network(Counter(), moves=[move], environment=0)
 
 
 def pid_in_logger():
@@ -169,11 +169,11 @@ def event_queue():
 
 
 def context_in_move():
-    def move(ground):
+    def move(environment):
         REQUEST.set("move")
         return Change(tells=[("a", 1)])
 
-    return network(Counter(), moves=[move], ground=0)
+    return network(Counter(), moves=[move], environment=0)
 
 
 def argument_as_specification():

@@ -2,7 +2,7 @@
 
 import numpy
 
-from roamcheck import Network, Node, Tell
+from roamcheck import Network, Node, Inject
 
 
 class Scale(Node):
@@ -25,4 +25,4 @@ def light(b):
 
 
 def scales():
-    return Network({"a": Scale(), "b": Scale()}, moves=[Tell("a", 0), Tell("a", 1)], always=[light])
+    return Network({"a": Scale(), "b": Scale()}, moves=[Inject("a", 0), Inject("a", 1)], always=[light])

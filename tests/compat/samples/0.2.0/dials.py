@@ -38,7 +38,7 @@ def both_heard(a, b):
 
 def crossing():
     nodes = {"a": Peer("b"), "b": Peer("a")}
-    return Network(nodes, links=[], transport="tcp", always=[deaf], at_last=[both_heard])
+    return Network(nodes, links=[], transport="tcp", always=[deaf], eventually_always=[both_heard])
 
 
 def redial():

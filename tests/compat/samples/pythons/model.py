@@ -11,7 +11,7 @@ from collections import OrderedDict, deque
 from dataclasses import dataclass, replace
 
 import roamcheck
-from roamcheck import Network, Node, Tell
+from roamcheck import Network, Node, Inject
 
 
 class Access(enum.Flag):
@@ -85,7 +85,7 @@ def unfinished(a):
 def network(source="loop"):
     node = FrozenReader() if source == "frozen" else Reader(source)
     return Network(
-        {"a": node}, may=[Tell("a", "read")], at_most=3, order="any", always=[unfinished]
+        {"a": node}, may=[Inject("a", "read")], at_most=3, order="any", always=[unfinished]
     )
 
 

@@ -120,7 +120,7 @@ def stamps():
 
 def stamps_once(use, horizon=None, tick=None, clock_limit=None):
     once = Once(use=use, horizon=horizon, tick=tick, clock_limit=clock_limit)
-    return network(once, at_last=[is_called])
+    return network(once, eventually_always=[is_called])
 
 
 # ---- every way in which code can tell a reading from a float -------------------------------------
@@ -263,12 +263,12 @@ class Ager(Server):
 
 def ages(use, tick=None, horizon=None):
     server = Ager(use=use, tick=tick, horizon=horizon, is_periodic=tick is None)
-    return network(server, sometimes=[is_true, is_false], at_last=[is_called])
+    return network(server, sometimes=[is_true, is_false], eventually_always=[is_called])
 
 
 def idles(tick=1):
     server = Ager(use="difference", tick=tick, is_periodic=False)
-    return network(server, sometimes=[is_true], at_rest=[is_called], terminates=True)
+    return network(server, sometimes=[is_true], when_quiescent=[is_called], terminates=True)
 
 
 class Unreadable(Base):
@@ -279,7 +279,7 @@ class Unreadable(Base):
 
 
 def by_history():
-    return Network({"server": Unreadable()}, latency=1, at_rest=[is_true])
+    return Network({"server": Unreadable()}, latency=1, when_quiescent=[is_true])
 
 
 class Distant(Ager):
@@ -323,7 +323,7 @@ class Throttled(Server):
 
 
 def throttled():
-    return network(Throttled(), at_last=[is_true])
+    return network(Throttled(), eventually_always=[is_true])
 
 
 class Monitor(Node):
@@ -345,7 +345,7 @@ def has_seen(monitor):
 
 
 def notes():
-    return Network({"reporter": Reporter(), "monitor": Monitor()}, at_last=[has_seen])
+    return Network({"reporter": Reporter(), "monitor": Monitor()}, eventually_always=[has_seen])
 
 
 # ---- timers --------------------------------------------------------------------------------------
@@ -425,7 +425,7 @@ def stops(client):
 
 
 def pings(has_alarm):
-    return network(Echo(), lambda: Pinger(has_alarm=has_alarm), at_last=[stops])
+    return network(Echo(), lambda: Pinger(has_alarm=has_alarm), eventually_always=[stops])
 
 
 # ---- a lease -------------------------------------------------------------------------------------

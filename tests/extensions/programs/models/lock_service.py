@@ -69,4 +69,4 @@ def lock_service(bug="", clients=2, attempts=1, overlaps=0):
     names = [f"c{number}" for number in range(clients)]
     nodes = {"server": Server(bug, overlaps), **{name: Client(attempts) for name in names}}
     links = [(name, "server") for name in names]
-    return Network(nodes, links, transport="tcp", always=[exclusive], at_last=[unlocked])
+    return Network(nodes, links, transport="tcp", always=[exclusive], eventually_always=[unlocked])

@@ -76,5 +76,5 @@ def reconnecting_client(deduplicates=True, durable=True, disconnects=1, crashes=
         disconnects=disconnects,
         crashes={"server": crashes},
         always=[at_most_once],
-        at_last=[paid],
+        eventually_always=[paid],
     )

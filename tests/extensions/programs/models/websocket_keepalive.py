@@ -65,4 +65,4 @@ def websocket_keepalive(pings=2, server_pings=None, closes=False, overlaps=0, ea
         "client": Client(pings, overlaps, closes),
         "server": Server(server_pings, overlaps),
     }
-    return Network(nodes, transport="tcp", early_timeouts=early, at_last=[answered])
+    return Network(nodes, transport="tcp", early_timeouts=early, eventually_always=[answered])

@@ -110,7 +110,13 @@ def test_reduction_keeps_the_safety_verdicts(monkeypatch, generate, count):
     monkeypatch.setattr(auto, "COMPILE_THRESHOLD", 2)
     monkeypatch.setattr(attempt, "estimate_gain", lambda *_: 100)
     monkeypatch.setattr(attempt, "MAX_SHORTENING_STATES", 0)  # or the unreduced search would finish
-    reducible = {"latency": None, "capacity": ALL, "at_last": (), "leads_to": (), "rests": False}
+    reducible = {
+        "latency": None,
+        "capacity": ALL,
+        "eventually_always": (),
+        "leads_to": (),
+        "terminates": False,
+    }
     reduced = 0
     for seed in range(count):
         network = replace(generate(seed), **reducible)

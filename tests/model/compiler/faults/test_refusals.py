@@ -66,20 +66,20 @@ REFUSED = {  # the options, and the words that the message must contain
     "transport='tcp', moves=[[idle]]": "tcp function",
     "transport='tcp', may=[idle]": "tcp function",
     "transport='tcp', settles=[idle]": "tcp",
-    "at_once=[('a', 'b')], transport='tcp'": "synchronous tcp",
-    "at_once=[('a', 'b')], partitions=1": "synchronous partition",
-    "at_once=[('a', 'b')], moves=[Partition('a', 'b')]": "synchronous partition",
-    "at_once=[('a', 'b')], may=[Partition('a', 'b')]": "synchronous partition",
-    "latency=1, early=1": "latency early",
+    "synchronous=[('a', 'b')], transport='tcp'": "synchronous tcp",
+    "synchronous=[('a', 'b')], partitions=1": "synchronous partition",
+    "synchronous=[('a', 'b')], moves=[Partition('a', 'b')]": "synchronous partition",
+    "synchronous=[('a', 'b')], may=[Partition('a', 'b')]": "synchronous partition",
+    "latency=1, early_timeouts=1": "latency early",
     "latency=1, duplicates=ALL": "latency duplicates",
     **{f"latency={bounds}": "latency" for bounds in INVALID_RANGES},
 }
 ACCEPTED = [
     "capacity=1",
     "crashes={'a': ALL, 'b': 0}, partitions=ALL, disconnects=ALL",
-    "transport='tcp', early=1",
-    "at_once=[('a', 'b')], crashes=1, disconnects=1, latency=1",
-    "latency=(1, 1), early=0, duplicates=1, losses=ALL, order='any'",
+    "transport='tcp', early_timeouts=1",
+    "synchronous=[('a', 'b')], crashes=1, disconnects=1, latency=1",
+    "latency=(1, 1), early_timeouts=0, duplicates=1, losses=ALL, order='any'",
     "latency=(1, 10_000)",
 ]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import LATER, Crash, Harness, Network, Node, Tell, Walk, check
+from roamcheck import LATER, Crash, Harness, Inject, Network, Node, Walk, check
 
 
 class Poller(Node):
@@ -90,19 +90,19 @@ def on_time(a):
 @pytest.mark.parametrize("by_timer", [True, False])
 @pytest.mark.parametrize("on_expiry", ["nothing", "defer"])
 def test_resetting_an_idle_timer_does_not_hide_a_deadlock(by_timer, on_expiry):
-    network = Network({"a": Poller(by_timer, on_expiry)}, at_rest=[done], rests=True)
+    network = Network({"a": Poller(by_timer, on_expiry)}, when_quiescent=[done], terminates=True)
     assert check(network)["done"].status == "violated"
 
 
 @pytest.mark.parametrize("by_timer", [True, False])
 def test_timer_that_is_reset_forever_need_not_fire(by_timer):
-    network = Network({"a": Poller(by_timer, "finish")}, at_last=[done])
+    network = Network({"a": Poller(by_timer, "finish")}, eventually_always=[done])
     assert check(network)["done"].status == "violated"
 
 
 @pytest.mark.parametrize(
     ("moves", "status"),
-    [([], "holds"), ([Walk("a", "b", "c")], "violated"), ([Tell("b", "stop")], "violated")],
+    [([], "holds"), ([Walk("a", "b", "c")], "violated"), ([Inject("b", "stop")], "violated")],
 )
 def test_cancelled_timer_loses_its_deadline(moves, status):
     nodes = {"a": Roamer(), "b": Station(), "c": Station()}
@@ -112,7 +112,7 @@ def test_cancelled_timer_loses_its_deadline(moves, status):
 
 def test_redialling_in_vain_is_quiescent():
     nodes = {"a": Dialler(), "b": Station()}
-    network = Network(nodes, [], [Crash("b")], at_rest=[done], rests=True)
+    network = Network(nodes, [], [Crash("b")], when_quiescent=[done], terminates=True)
     assert check(network)["done"].status == "violated"
 
 

@@ -67,7 +67,7 @@ class TestSmallThreshold:
 
         assert check(counters(always=[same_ending])).stats.states == 26
 
-    @pytest.mark.parametrize("options", [{"rests": True}, {"within": lambda a: True}])
+    @pytest.mark.parametrize("options", [{"terminates": True}, {"constraint": lambda a: True}])
     def test_liveness_and_constraints_disable_the_reduction(self, options):
         assert check(counters(**options)).stats.states == 6**5
 

@@ -40,7 +40,7 @@ def two_pairs(seed):
         return (a.state + c.state) % 3 != seed % 3
 
     nodes = {name: Automaton(name) for name in PEERS}
-    return Network(nodes, [("a", "b"), ("c", "d")], at_rest=[allowed])
+    return Network(nodes, [("a", "b"), ("c", "d")], when_quiescent=[allowed])
 
 
 def test_reduction_keeps_quiescent_states_and_never_calls_a_longer_trace_shortest(monkeypatch):

@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from roamcheck import ALL, LATER, Crash, Network, Node, Tell
+from roamcheck import ALL, LATER, Crash, Inject, Network, Node
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.engines import is_reducible
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
@@ -18,7 +18,13 @@ from support.random_networks import random_network
 from support.sparse_networks import sparse_network
 from support.tables import sample
 
-SAFETY_ONLY = {"latency": None, "capacity": ALL, "at_last": (), "leads_to": (), "rests": False}
+SAFETY_ONLY = {
+    "latency": None,
+    "capacity": ALL,
+    "eventually_always": (),
+    "leads_to": (),
+    "terminates": False,
+}
 
 
 def preserved(model, result):
@@ -154,16 +160,16 @@ RACES = {
         lambda b: b.log == "z",
         {},
     ),
-    "early timer": (race(c=Script(start="@a", t="b!z")), overtaken, {"early": 1}),
+    "early timer": (race(c=Script(start="@a", t="b!z")), overtaken, {"early_timeouts": 1}),
     "monitor": (race(m=Monitor()), lambda m: m.log == "yx", {}),
     "action": (race(c=Script(u="b!z")), overtaken, {}),
-    "move": (race(), overtaken, {"moves": [[Tell("d", "w"), Tell("b", "z")]]}),
+    "move": (race(), overtaken, {"moves": [[Inject("d", "w"), Inject("b", "z")]]}),
     "loss": (race(a=Script(start="b!x c!y c!w"), c=Script(w="b!z")), overtaken, {"losses": 1}),
     "duplicate": (race(c=Script(yy="b!z")), overtaken, {"duplicates": 1}),
     "crash": (race(), lambda b, net: "c" in net.down and not b.log, {"may": [Crash("c")]}),
     "transient pair": (race(), lambda b, c: c.log == "y" and not b.log, {}),
-    "transient channel": (race(), lambda net: net.under_way == (("a", "b", "x"),), {}),
-    "lazy read": (race(), lambda c, net: c.log == "y" and len(net.under_way) == 1, {}),
+    "transient channel": (race(), lambda net: net.in_flight == (("a", "b", "x"),), {}),
+    "lazy read": (race(), lambda c, net: c.log == "y" and len(net.in_flight) == 1, {}),
 }
 
 
@@ -188,7 +194,7 @@ def test_cycle_does_not_postpone_other_steps_forever():
 
 def test_quiescent_state_before_an_optional_step_is_checked():
     nodes = race(d=Script(u=""), e=Script(start="b!z"), f=Spinner(1))
-    network = Network(nodes, at_rest=[lambda d: d.log == "u"])
+    network = Network(nodes, when_quiescent=[lambda d: d.log == "u"])
     reduced, unreduced = compare(network)
     assert all(map(path_of, reduced.verdicts.values()))
     assert reduced.counts.states < unreduced.counts.states

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 from roamcheck.spec.messages import Mig, Pub, Rep
 from roamcheck.spec.state import Broker, Subscriber
 
@@ -21,5 +21,5 @@ def small(net):
 
 def library():
     states = Broker.fresh("b", (), (), (), None), Subscriber("s", None, False, (), 0, (), (), ())
-    moves = [Tell("a", message) for message in (Pub("e"), Mig("s", "b"), Rep("e", "s"))]
+    moves = [Inject("a", message) for message in (Pub("e"), Mig("s", "b"), Rep("e", "s"))]
     return Network({"a": Store(states)}, [], moves, always=[small])

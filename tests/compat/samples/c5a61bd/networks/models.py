@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from roamcheck import Change, Crash, Network, Open, Restart, Tell
+from roamcheck import Change, Crash, Network, Open, Restart, Inject
 
 
 @dataclass(frozen=True)
@@ -33,26 +33,26 @@ def poke(a):
 
 
 def origins():
-    moves = [[Crash("a"), Restart("a")], Tell("a", "x")]
+    moves = [[Crash("a"), Restart("a")], Inject("a", "x")]
     return Network([{"a": Counter(n)} for n in (0, 1)], moves=moves, always=[small])
 
 
 def namesakes():
-    tell = Tell("a", "x")
+    tell = Inject("a", "x")
     return Network({"a": Counter()}, moves=[tell], may=[tell], at_most=1, always=[small])
 
 
 def function_move():
-    return Network({"a": Counter()}, moves=[poke, Tell("a", "x")], always=[small])
+    return Network({"a": Counter()}, moves=[poke, Inject("a", "x")], always=[small])
 
 
 def repeated_request():
-    moves = [[Tell("a", 1), Tell("a", 2)]]
-    return Network({"a": Impatient(), "b": Counter()}, [], moves, at_last=[small])
+    moves = [[Inject("a", 1), Inject("a", 2)]]
+    return Network({"a": Impatient(), "b": Counter()}, [], moves, eventually_always=[small])
 
 
 def discarded_request():
-    moves = [[Tell("b", "dial"), Crash("b"), Tell("a", "x")]]
+    moves = [[Inject("b", "dial"), Crash("b"), Inject("a", "x")]]
     return Network({"a": Counter(1), "b": Counter()}, [], moves, always=[small])
 
 
@@ -69,8 +69,8 @@ class Ticker:
 
 
 def idle_at_rest():
-    return Network({"a": Counter(1), "b": Ticker(1)}, moves=[Tell("a", "x")], at_rest=[small])
+    return Network({"a": Counter(1), "b": Ticker(1)}, moves=[Inject("a", "x")], when_quiescent=[small])
 
 
 def idle_in_cycle():
-    return Network({"a": Counter(2), "b": Ticker(1), "c": Ticker(2)}, at_last=[small])
+    return Network({"a": Counter(2), "b": Ticker(1), "c": Ticker(2)}, eventually_always=[small])

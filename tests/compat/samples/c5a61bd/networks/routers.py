@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from roamcheck import Network, Tell
+from roamcheck import Network, Inject
 from roamcheck.spec.aodv import Packet, Router
 
 
@@ -16,7 +16,7 @@ def pair(kind, invariant, inputs, **options):
     return Network(nodes, [("a", "b")], inputs, always=[invariant], **options)
 
 
-CROSSING = [Tell("a", Packet("b", "x")), Tell("b", Packet("a", "y"))]
+CROSSING = [Inject("a", Packet("b", "x")), Inject("b", Packet("a", "y"))]
 
 
 def crossing(subclass=False):
@@ -30,7 +30,7 @@ def skipped():
     def first_request(b):
         return b.heard != (("a", 2),)
 
-    inputs = [Tell("a", Packet("p", "x")), Tell("a", Packet("q", "y"))]
+    inputs = [Inject("a", Packet("p", "x")), Inject("a", Packet("q", "y"))]
     return pair(Router, first_request, inputs, order="any")
 
 

@@ -4,7 +4,7 @@ A worker takes a task at once, holds it until it is due, and acknowledges it the
 out again a task that is not acknowledged within an hour. The fix counts from the due time.
 """
 
-from roamcheck import Network, Node, Tell
+from roamcheck import Inject, Network, Node
 
 
 class Broker(Node):
@@ -55,5 +55,7 @@ def runs(w1, w2):
 
 def visibility(fixed=False, timeout=3600, delay=7200, latency=0.1):
     nodes = {"broker": Broker(timeout, fixed), "w1": Worker(), "w2": Worker()}
-    moves = [Tell("broker", delay)]
-    return Network(nodes, moves=moves, latency=latency, always=[at_most_once], at_last=[runs])
+    moves = [Inject("broker", delay)]
+    return Network(
+        nodes, moves=moves, latency=latency, always=[at_most_once], eventually_always=[runs]
+    )

@@ -17,7 +17,6 @@ from roamcheck.app.pages import page
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.view import TraceView
 from roamcheck.checker import recordings
-from roamcheck.checker.counterexamples.traces.stored import network_reader
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.coverage.instrumentation import source, tags
 from roamcheck.checker.papers.coverage.line_tags import (
@@ -25,6 +24,7 @@ from roamcheck.checker.papers.coverage.line_tags import (
     describe,
     parse_citations,
 )
+from roamcheck.checker.stored import network_reader
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.support.text import format_ranges, plural

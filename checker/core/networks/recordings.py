@@ -12,9 +12,9 @@ from roamcheck.checker.core.loading.projects import FILE_TARGET
 from roamcheck.checker.core.results.recorded import replay_recording, starts_in
 from roamcheck.checker.core.system import System
 from roamcheck.checker.core.unstated import ASSUMPTIONS
-from roamcheck.checker.counterexamples.traces.stored import network_reader
 from roamcheck.checker.counterexamples.traces.stored.recording import Recording
 from roamcheck.checker.hooks import NetworkHooks
+from roamcheck.checker.stored import network_reader
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.network_layout import NodeBinding

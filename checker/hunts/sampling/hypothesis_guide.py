@@ -23,9 +23,10 @@ from typing import TYPE_CHECKING, TypeVar
 from hypothesis import Phase, seed, target
 from hypothesis import strategies as st
 
+from roamcheck.checker.stored.old_examples import retry_old_examples
+
 from .hypothesis_calls import draw_item, nestable_given, quiet_settings, without_cache_folder
 from .mixes import DIGIT_BITS, MIX_LENGTH, Planner, varied
-from .old_examples import retry_old_examples
 from .sampler import SampledRun, Sampler
 from .stored_runs import StoredRuns
 

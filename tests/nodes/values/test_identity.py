@@ -23,8 +23,9 @@ from hypothesis import strategies as st
 
 import roamcheck
 from roamcheck import ALL, Change, Inject, Network, Note
-from roamcheck.checker.counterexamples.traces.stored import network_format, network_reader
+from roamcheck.checker.counterexamples.traces.stored import network_format
 from roamcheck.checker.distributed_search.codec import ValueCodec
+from roamcheck.checker.stored import network_reader
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.values.identity import (
     attributes,

@@ -11,9 +11,9 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.replay import Execution, build_trace
-from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.hunts.sampling.sampler import RunLedger
+from roamcheck.checker.stored.network_reader import NetworkRecording
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.programs.live.model import LiveModel

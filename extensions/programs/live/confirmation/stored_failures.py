@@ -20,7 +20,7 @@ from roamcheck.checker.counterexamples.traces.stored.network_format import (
     encode_lines,
     lane_count,
 )
-from roamcheck.checker.counterexamples.traces.stored.network_reader import NetworkRecording
+from roamcheck.checker.stored.network_reader import NetworkRecording
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.classes.calls import Tape
 from roamcheck.model.compiler.durations import MICROSECONDS

@@ -15,6 +15,22 @@ from pathlib import Path
 from types import NoneType
 from typing import Any
 
+from roamcheck.checker.counterexamples.traces.stored.network_format import (
+    PYTHON,
+    VERSION_2_KEYS,
+    SlotText,
+    cached_stored_text,
+    exact_digest,
+    has_private_names,
+    portable_digest,
+    short_hash,
+    state_digest,
+)
+from roamcheck.checker.counterexamples.traces.stored.recording import (
+    RecordedHeader,
+    RecordedStep,
+    Recording,
+)
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.support.hash_seed import hash_seed, is_seed, sample_hash
 from roamcheck.checker.support.storage import jsonlines
@@ -41,18 +57,6 @@ from roamcheck.nodes.values.identity import former_canonical
 from roamcheck.nodes.violation import Violation
 
 from .network_corrections import former_states, had_label, slots_beyond
-from .network_format import (
-    PYTHON,
-    VERSION_2_KEYS,
-    SlotText,
-    cached_stored_text,
-    exact_digest,
-    has_private_names,
-    portable_digest,
-    short_hash,
-    state_digest,
-)
-from .recording import RecordedHeader, RecordedStep, Recording
 
 # The most parallel connections that a file may declare between two nodes. Each enlarges every
 # state, so a damaged file could otherwise exhaust the memory.

@@ -22,13 +22,17 @@ from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 from hypothesis.errors import Unsatisfiable
 
-from .hypothesis_calls import draw_item, nestable_given, quiet_settings
-from .random_walks import weight_groups
-from .sampler import SampledRun, Sampler
-from .weights import LazyWeights, Periods, constant
+from roamcheck.checker.hunts.sampling.hypothesis_calls import (
+    draw_item,
+    nestable_given,
+    quiet_settings,
+)
+from roamcheck.checker.hunts.sampling.random_walks import weight_groups
+from roamcheck.checker.hunts.sampling.sampler import SampledRun, Sampler
+from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
 
 if TYPE_CHECKING:
-    from .live_runs import LiveRuns
+    from roamcheck.checker.hunts.sampling.live_runs import LiveRuns
 
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
 # A run on the user's own node objects is stored as this many bits, one per byte, and then its seed.

@@ -15,15 +15,14 @@ from itertools import islice, permutations, product
 from typing import Any
 
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
+from roamcheck.checker.counterexamples.traces.stored.network_format import lane_count
+from roamcheck.checker.counterexamples.traces.stored.recording import RecordedStep
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import with_payload
 from roamcheck.model.compiler.dialling import Dial, make_request, sends_of
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import Model, State, Step, step_input
 from roamcheck.nodes.sends import Close, Open
-
-from .network_format import lane_count
-from .recording import RecordedStep
 
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
 SILENCE = "a partition times out only the end of a connection that awaits an acknowledgement"

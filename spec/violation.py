@@ -1,4 +1,4 @@
-"""Re-exports `Violation`, so that imports written for older releases still work."""
+"""The public import path of `Violation`."""
 
 from roamcheck.nodes.violation import Violation
 

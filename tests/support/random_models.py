@@ -7,6 +7,7 @@ from collections.abc import Callable
 from hypothesis import strategies as st
 
 from roamcheck.model.interface import (
+    SCENARIO_SEMANTICS,
     Disabled,
     Footprint,
     Layout,
@@ -175,6 +176,7 @@ def models(draw: st.DrawFn) -> Model:
         unfair_slots=draw(
             st.sampled_from((frozenset[Slot](), frozenset(CELLS[1:]), frozenset(CHANNELS)))
         ),
+        semantics=SCENARIO_SEMANTICS,
     )
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import (
+    SCENARIO_SEMANTICS,
     Disabled,
     Footprint,
     Layout,
@@ -113,6 +114,7 @@ class TwoPhase:
             steps,
             (consistent, *properties),
             always_idle,
+            semantics=SCENARIO_SEMANTICS,
         )
 
     def _tm_steps(self) -> tuple[Step, ...]:
@@ -247,6 +249,7 @@ def digraph(
         lambda slot, value: slot == 0 or not value,
         (0,),
         lambda v: v[0] not in unspent,
+        semantics=SCENARIO_SEMANTICS,
     )
 
 
@@ -285,6 +288,7 @@ def counter(limit: int, *properties: Property, fails_at: int | None = None) -> M
         steps,
         properties,
         lambda slot, value: value == limit,
+        semantics=SCENARIO_SEMANTICS,
     )
 
 
@@ -350,6 +354,7 @@ def ping_pong(*properties: Property, whistle: bool = False, closing: bool = Fals
         lambda slot, value: slot > mail or not value,
         (left,),
         lambda v: not v[0],
+        semantics=SCENARIO_SEMANTICS,
     )
 
 
@@ -400,6 +405,7 @@ def lossy_channel(messages: int, losses: int, *properties: Property) -> Model:
         lambda slot, value: slot != channel or not value,
         (sent, lost),
         lambda v: v == budget,
+        semantics=SCENARIO_SEMANTICS,
     )
 
 
@@ -461,6 +467,7 @@ def crane(*properties: Property) -> Model:
         (place,),
         lambda v: v[0] == 2,
         hints,
+        semantics=SCENARIO_SEMANTICS,
     )
 
 

@@ -2,17 +2,13 @@
 
 import subprocess
 import sys
-from dataclasses import replace
-
-import pytest
 
 from roamcheck import Network, Node, check
-from roamcheck.app.testing.deprecated_models import adapt_model
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.check import Check
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.compiled.engine import invariants_only
-from roamcheck.model.interface import NETWORK_SEMANTICS, Layout, Model, SlotSpec
+from roamcheck.model.interface import NETWORK_SEMANTICS
 
 
 class Worker(Node):
@@ -64,21 +60,3 @@ def test_a_network_keeps_its_semantics_if_only_its_invariants_are_searched():
     model = invariants_only(check(Network({"w": Worker()})).model)
     assert model.declares_quiescence
     assert model.semantics is NETWORK_SEMANTICS
-
-
-def always_idle(slot, value):
-    return True
-
-
-@pytest.mark.parametrize(
-    ("build", "is_scenario"),
-    [
-        (Model, False),
-        (lambda *fields: Model(*fields, always_idle), True),
-        (lambda *fields: Model(*fields, idle=always_idle), True),
-        (lambda *fields: replace(Model(*fields), idle=always_idle), True),
-    ],
-)
-def test_a_hand_written_model_has_a_scenarios_semantics_if_it_has_idle(build, is_scenario):
-    model = build("toy", Layout((SlotSpec("x"),)), ((0,),), (), ())
-    assert adapt_model(model).is_scenario == is_scenario

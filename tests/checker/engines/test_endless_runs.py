@@ -13,6 +13,7 @@ from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
 from roamcheck.checker.engines.memoized.partial_order import attempt, reduced_search
 from roamcheck.checker.verdicts.verdict import HoldsWithin, path_of
 from roamcheck.model.interface import (
+    SCENARIO_SEMANTICS,
     Disabled,
     Footprint,
     Layout,
@@ -207,6 +208,7 @@ def counters(*ends, bad=10):
         tuple(map(step, slots)),
         (never("fits", slots[-1], lambda n: n == bad),),
         lambda slot, value: value == ends[slot],
+        semantics=SCENARIO_SEMANTICS,
     )
 
 

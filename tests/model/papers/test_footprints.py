@@ -11,6 +11,7 @@ import pytest
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.model.interface import (
     NO_HINTS,
+    SCENARIO_SEMANTICS,
     Disabled,
     Footprint,
     Layout,
@@ -317,7 +318,16 @@ STEP = Step(
 
 def toy(step: Step, hints: ReductionHints = NO_HINTS) -> Model:
     layout = Layout(tuple(map(SlotSpec, "abcd")))
-    return Model("toy", layout, (STATES[0],), (step,), (), lambda *_: True, hints=hints)
+    return Model(
+        "toy",
+        layout,
+        (STATES[0],),
+        (step,),
+        (),
+        lambda *_: True,
+        hints=hints,
+        semantics=SCENARIO_SEMANTICS,
+    )
 
 
 def narrow(footprint: Footprint) -> ReductionHints:

@@ -21,6 +21,7 @@ from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.verdicts.verdict import Exploration
 from roamcheck.model.interface import (
+    SCENARIO_SEMANTICS,
     Footprint,
     Layout,
     Model,
@@ -115,6 +116,7 @@ def carousel(written: bool) -> Model:
         (step,),
         (TERMINATES,),
         lambda slot, value: not value,
+        semantics=SCENARIO_SEMANTICS,
     )
 
 
@@ -179,6 +181,7 @@ def squares(side: int) -> Model:
         (move(0), move(1)),
         (TERMINATES,),
         lambda slot, value: slot != 2,
+        semantics=SCENARIO_SEMANTICS,
     )
 
 

@@ -20,7 +20,6 @@ from hunt_mutants import bundled_config
 
 from roamcheck import Network, Node, load, search
 from roamcheck.app.cli.commands.hunt import progress_text
-from roamcheck.app.testing.deprecated_models import system_of
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.engines import reference
@@ -46,6 +45,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.effects import too_many_outcomes
 from roamcheck.model.interface import (
+    SCENARIO_SEMANTICS,
     Footprint,
     FootprintError,
     Layout,
@@ -97,7 +97,7 @@ def sample(model: Model, strategy: str, seed: int = 1, **budget: object) -> Samp
 
 def assert_replays(model: Model, prop: Property, path: Counterexample) -> None:
     """Replay the counterexample with the reference semantics. Raises ReplayMismatch."""
-    trace = build_trace(system_of(model), model, path, prop.name, engine="test")
+    trace = build_trace(load(Network({})), model, path, prop.name, engine="test")
     assert trace.violation == path.violation
 
 
@@ -231,7 +231,7 @@ def test_raising_step_is_reported_under_the_no_exception_property(strategy: str)
     model = counter(9, never("seven", 0, lambda n: n == 99), fails_at=4)
     sampler = sample(model, strategy)
     path = sampler.counterexamples["no_exception"].counterexample
-    trace = build_trace(system_of(model), model, path, "no_exception", engine=strategy)
+    trace = build_trace(load(Network({})), model, path, "no_exception", engine=strategy)
     assert str(trace.steps[-1]) == "add(1) raises ZeroDivisionError"
     assert isinstance(sampler.verdict(0, "somehow"), HoldsWithin)
 
@@ -292,6 +292,7 @@ def needle(depth: int) -> tuple[Model, Measure]:
         steps,
         (never("end", 0, lambda n: n == depth),),
         lambda slot, value: False,
+        semantics=SCENARIO_SEMANTICS,
     )
     return model, Measure("depth", (0,), lambda values: values[0])  # type: ignore[arg-type]
 

@@ -30,6 +30,7 @@ from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.verdicts.verdict import Exploration, Unknown, Violated
 from roamcheck.model.interface import (
+    SCENARIO_SEMANTICS,
     Disabled,
     Footprint,
     Layout,
@@ -411,7 +412,15 @@ def test_exception_while_computing_a_steps_budget_cost_is_reported_as_a_failed_s
         cost=(0, lambda left: left // 0),
     )
     layout = Layout((SlotSpec("left"), SlotSpec("at")))
-    model = Model("toy", layout, ((3, 0),), (spend,), (), lambda slot, value: True)
+    model = Model(
+        "toy",
+        layout,
+        ((3, 0),),
+        (spend,),
+        (),
+        lambda slot, value: True,
+        semantics=SCENARIO_SEMANTICS,
+    )
     for result in (compiled.explore(model), reference.explore(model), auto.explore(model)):
         assert "spend() raised ZeroDivisionError" in str(result.failed)
         assert not result.complete

@@ -50,7 +50,9 @@ def test_model_passes_once_its_doubt_is_accepted(name):
 @pytest.mark.parametrize("release", ["0.2.0", "0.3.0"])
 def test_trace_with_read_only_arrays_replays(release):
     trace = replay(SAMPLES / release / "scales.light.jsonl", str(SAMPLES / "0.2.0" / "arrays.py"))
-    assert (trace.property, trace.warnings) == ("light", ())
+    assert trace.property == "light"
+    (warning,) = trace.warnings  # the model has had the changelog's renaming
+    assert warning.endswith("it still replays")
 
 
 def test_trace_in_which_two_names_are_one_node_replays():

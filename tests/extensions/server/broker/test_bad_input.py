@@ -27,6 +27,7 @@ BAD_LINES = {
     "nested too deeply": b"[" * 100_000 + b"\n",
     "exceeds the limit": b"x" * 4_200_000,
     FORMAT: b'{"hello": "s1"}\n',
+    "expected the format": HELLO.replace(b"broker/2", b"broker/1"),
     "name of a broker": HELLO.replace(b"raw", b"b2"),
     "this is b1": HELLO.replace(b"b1", b"b2"),
     "never sent": HELLO + b'{"ack": 9}\n',
@@ -41,10 +42,10 @@ BAD_LINES = {
     "finite numbers": frame("Pub", '["e",{},[1e999],"json"]'),
     "[ID, ATTRIBUTES": frame("Requeue", f'["e",{{}},{"9" * 4300},"lost"]'),
     "an event ID": frame("Requeue", EVENT.replace("e", "e" * 100, 1)),
-    "start at 1": frame("Sub", "{}", "raw", 0),
+    "start at 1": frame("Sub", "{}", "raw", 0, []),
     "from 0 to": frame("Mig", "raw", "b2", 2**63),
-    "no such operator": frame("Sub", '{"a":{"near":1}}', "raw", 1),
-    "expected the subscriber raw": frame("Uns", "{}", "other", 1),
+    "no such operator": frame("Sub", '{"a":{"near":1}}', "raw", 1, []),
+    "expected the subscriber raw": frame("Uns", "{}", "other", 1, []),
 }
 
 

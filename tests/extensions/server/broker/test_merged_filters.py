@@ -1,4 +1,4 @@
-"""Filters survive the healing of a partition, and peers of both wire versions work together."""
+"""Filters survive the healing of a partition."""
 
 import asyncio
 import json
@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcheck.server.broker import content, link, session
-from roamcheck.server.broker.link import FORMAT, FORMAT_1, AcknowledgedLink
+from roamcheck.server.broker.link import AcknowledgedLink
 from roamcheck.server.wire import json_line
 from roamcheck.spec.messages import Sub
 from support.brokers import in_event_loop, publish, take, until
@@ -108,62 +108,3 @@ async def test_the_largest_list_of_filters_is_accepted(brokers, monkeypatch):
     await brokers.client("b1", *filters, name="phone")
     assert len(filters_at(brokers, "b1")) == len(filters)
     assert brokers.warnings == []
-
-
-@in_event_loop
-async def test_old_clients_get_version_1_and_cause_one_warning(brokers):
-    brokers.start("b1")
-    for name in ("first", "second"):
-        reader, writer = await asyncio.open_connection(*brokers.ports["b1"].getsockname())
-        writer.write(json_line({"format": FORMAT_1, "hello": name, "to": "b1"}))
-        messages = [["Sub", "{}", name, 1], ["Mig", name, "b1", 2]]
-        writer.write(json_line({"frame": 1, "messages": messages}))
-        records = (json.loads(line) async for line in reader if b'"ack"' not in line)
-        assert (await anext(records))["format"] == FORMAT_1
-        assert (await anext(records))["messages"] == [["Filters", ["{}"]]]
-        writer.close()
-    assert brokers.warnings == [f"the client first {link.OUTDATED}"]
-
-
-@in_event_loop
-async def test_old_brokers_get_version_1_and_cause_one_warning_each(brokers, monkeypatch, caplog):
-    """The broker b2 neither offers nor accepts version 2, and rejects the fields that it adds."""
-    on_record, greet = AcknowledgedLink.on_record, AcknowledgedLink.greet
-    lengths = set()
-
-    def old_on_record(self, record):
-        if getattr(self.owner, "name", "") == "b2":
-            assert record.get("format", FORMAT_1) == FORMAT_1
-            record.pop("upgrade", None)
-            lengths.update(len(m) for m in record.get("messages", ()) if m[0] in ("Sub", "Uns"))
-        on_record(self, record)
-
-    def old_greet(self, **hello):
-        if getattr(self.owner, "name", "") == "b2":
-            hello["upgrade"] = None
-        greet(self, **hello)
-
-    monkeypatch.setattr(AcknowledgedLink, "on_record", old_on_record)
-    monkeypatch.setattr(AcknowledgedLink, "greet", old_greet)
-    brokers.start()
-    brokers.services["b2"].warn = lambda _: None
-    phone = await brokers.client("b2", {}, A, name="phone")
-    await phone.unsubscribe(A)
-    brokers.services["b3"].links["b2"].close()
-    await phone.resume()
-    await publish(await brokers.client("b3"), ["mixed"])
-    assert await take(phone, 1) == ["mixed"]
-    assert lengths == {4}
-    outdated = [line for line in brokers.warnings if FORMAT_1 in line]
-    assert outdated == [f"the broker b2 {link.OUTDATED}"] * 2  # from b1 and from b3
-    assert [record.name for record in caplog.records] == [session.LOGGER.name]
-
-
-@in_event_loop
-async def test_current_peers_agree_on_version_2_without_a_warning(brokers, caplog):
-    brokers.start()
-    phone = await brokers.client("b2", A)
-    links = [phone._session.link, *brokers.services["b2"].links.values()]
-    assert [each.is_version_1 for each in links] == [False] * 4
-    assert not caplog.records
-    assert not any(FORMAT in line or FORMAT_1 in line for line in brokers.warnings)

@@ -60,15 +60,6 @@ def upgrade_message(data: Any) -> Any:
     return upgraded
 
 
-def with_legacy_keys(data: Any) -> Any:
-    """Return a JSON message in which TURN also has its original key, `subscribers`."""
-    if "message" in data:  # a frame
-        return {**data, "message": with_legacy_keys(data["message"])}
-    if data.get("kind") == "TURN" and "turned" in data:  # a variant's own TURN has "fields"
-        return {**data, "subscribers": [entry["subscriber"] for entry in data["turned"]]}
-    return data
-
-
 def legacy_value(value: Any) -> Any:
     """Return a state or message in the form that a legacy trace stores, for comparison.
 

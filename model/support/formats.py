@@ -44,7 +44,6 @@ SWEEP_4: Final = "roamcheck-sweep/4"  # added hunts
 SWEEP_3: Final = "roamcheck-sweep/3"  # `grid.jsonl` may omit random searches
 SWEEP_2: Final = "roamcheck-sweep/2"  # still written for evaluations
 OUTCOMES: Final = "roamcheck-outcomes/2"  # the results of one job of `sweep --deviations`
-OUTCOMES_1: Final = "roamcheck-outcomes/1"  # its records lack the last few fields of version 2
 COMPARISON: Final = "roamcheck-comparison/2"  # written if the verdict is "different"
 COMPARISON_1: Final = "roamcheck-comparison/1"
 GRID: Final = "roamcheck-grid/1"

@@ -104,7 +104,7 @@ def test_exhaustive_check_finds_every_violation_seen_in_tcp_runs(seed, tmp_path)
         "from support.random_networks import random_network\n"
         f"network = random_network({seed}, world='real', early_timeouts=float('inf'))\n"
     )
-    options = ["--tasks", "--times", 2, "--for", 0.15, "--json", "-"]
+    options = ["--tasks", "--seeds", 2, "--for", 0.15, "--json", "-"]
     done = roamcheck("run", "generated.py:network", *options, cwd=tmp_path)
     assert done.returncode != 2, done.stderr
     runs = json.loads(done.stdout)["runs"]

@@ -92,7 +92,7 @@ def test_sweep_varies_a_keyed_budget(model, tmp_path):
 
 def test_run_drops_messages_on_the_named_links_only(model, tmp_path):
     logs = tmp_path / "logs"
-    arguments = ("--times", 1, "--fault", "loss=1", "--logs", logs)
+    arguments = ("--seeds", 1, "--fault", "loss=1", "--logs", logs)
     assert roamcheck("run", model, *arguments, cwd=tmp_path).returncode == 1
     folder = logs / "0000"
     assert '"take"' in (folder / "wired.ndjson").read_text()
@@ -107,7 +107,7 @@ def test_run_drops_messages_on_the_named_links_only(model, tmp_path):
 
 def test_run_plays_keyed_crashes_and_disconnects(model, tmp_path):
     logs = tmp_path / "logs"
-    arguments = ("--set", "others=1", "--times", 5, "--logs", logs)
+    arguments = ("--set", "others=1", "--seeds", 5, "--logs", logs)
     assert roamcheck("run", model, *arguments, cwd=tmp_path).returncode in (0, 1)
 
     def events(node):

@@ -11,7 +11,7 @@ from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 
-SHORT = ("C2", "--set=publishes=10", "--set=lasts=20", "--runs=1")
+SHORT = ("C2", "--set=publishes=10", "--set=lasts=20", "--seeds=1")
 
 
 def test_a_percentage_is_the_same_rate_as_its_fraction():
@@ -66,7 +66,7 @@ def test_only_runs_without_loss_stand_beside_published_values(percent, tmp_path)
 @pytest.mark.parametrize("options", ["", "--losses=0"])
 def test_a_simulation_that_cannot_lose_names_one_that_does(options, monkeypatch):
     monkeypatch.setenv("COLUMNS", "60")
-    words = f"simulate broker-migration-publish --protocol mft-pubsub-r --runs 3 {options}".split()
+    words = f"simulate broker-migration-publish --protocol mft-pubsub-r --seeds 3 {options}".split()
     reliable = roamcheck(*words, "--loss=90%")
     lossy = roamcheck(*advised(reliable))
     assert (reliable.returncode, lossy.returncode, lossy.stderr) == (2, 1, "")
@@ -74,7 +74,7 @@ def test_a_simulation_that_cannot_lose_names_one_that_does(options, monkeypatch)
 
 @pytest.mark.parametrize("option", ["--losses=9", "--radio=detected"])
 def test_a_budget_or_a_radio_alone_lets_a_simulation_lose(option):
-    words = "simulate broker-migration-publish --protocol mft-pubsub-r --runs 3 --loss=90%"
+    words = "simulate broker-migration-publish --protocol mft-pubsub-r --seeds 3 --loss=90%"
     assert roamcheck(*words.split(), option).returncode == 1
 
 

@@ -52,7 +52,7 @@ def test_logs_of_a_tcp_run_validate(target, tmp_path):
 
 @pytest.mark.parametrize("target", CORRECT)
 def test_simulation_finds_no_violation(target, tmp_path):
-    assert roamcheck("simulate", *target, "--runs", 20, cwd=tmp_path).returncode == 0
+    assert roamcheck("simulate", *target, "--seeds", 20, cwd=tmp_path).returncode == 0
 
 
 @pytest.mark.parametrize(

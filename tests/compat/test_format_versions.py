@@ -185,9 +185,9 @@ def test_stored_warning_can_be_accepted(version, label, tmp_path):
     assert roamcheck(*report, f"--accept={label}").returncode == 0
 
 
-@pytest.mark.parametrize("version", ["outcomes/1", "outcomes/2"])
-def test_outcomes_of_a_job_are_decoded(version):
-    jobs = [Subtree.from_text(row["result"]) for row in pq.read_table(sample(version)).to_pylist()]
+def test_outcomes_of_a_job_are_decoded():
+    rows = pq.read_table(sample("outcomes/2")).to_pylist()
+    jobs = [Subtree.from_text(row["result"]) for row in rows]
     largest = max((job.outcomes for job in jobs), key=len)
     ends = [(outcome.end.value, outcome.steps) for outcome in largest.values()]
     assert ends == [("rest", 8), ("rest", 7), ("rest", 9)]

@@ -9,7 +9,7 @@ from support.contract import MODELS
 
 RECIPES = {  # the command that writes into a folder, and the result's place there
     "trace": ("check --traces", "*.delivered.jsonl"),
-    "logs": ("run --tasks --times 1 --logs", "0000"),
+    "logs": ("run --tasks --seeds 1 --logs", "0000"),
     "sweep": ("sweep --master none --out", None),
 }
 

@@ -129,12 +129,12 @@ ADVICE = [
     ("probability m.py:retries --loss 100% --world both", 1, "--losses 5", 1),
     ("probability m.py:retries --loss sender=0.1 --at-most 1e-9", 1, "--losses 5", 1),
     ("probability m.py:retries --max-states 2", 3, "probability", 1),
-    ("simulate m.py:retries --runs 20", 0, "check", 0),
-    ("simulate m.py:retries --runs 20 --loss 80%", 0, "--losses 1000", 1),
-    ("simulate m.py:retries --runs 20 --loss 80% --losses 1", 0, "--losses 1000", 1),
-    ("simulate m.py:retries --runs 20 --loss 80% --set losses=0", 2, "--losses 1000", 1),
-    ("simulate m.py:retries --runs 20 --loss 80% --losses 1000", 1, "--traces", 1),
-    ("simulate m.py:retries --runs 20 --loss 80% --losses 1000 --traces t", 1, "replay", 0),
+    ("simulate m.py:retries --seeds 20", 0, "check", 0),
+    ("simulate m.py:retries --seeds 20 --loss 80%", 0, "--losses 1000", 1),
+    ("simulate m.py:retries --seeds 20 --loss 80% --losses 1", 0, "--losses 1000", 1),
+    ("simulate m.py:retries --seeds 20 --loss 80% --set losses=0", 2, "--losses 1000", 1),
+    ("simulate m.py:retries --seeds 20 --loss 80% --losses 1000", 1, "--traces", 1),
+    ("simulate m.py:retries --seeds 20 --loss 80% --losses 1000 --traces t", 1, "replay", 0),
 ]
 
 

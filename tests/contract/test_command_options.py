@@ -204,7 +204,6 @@ FORMS = [
         reaches=ENUMERATOR,
         needs=CONSISTENT,
     ),
-    Form("scenarios list"),
     Form("scenarios show MODEL"),
     Form("scenarios validate MODEL"),
     Form("list protocols"),

@@ -14,7 +14,7 @@ from support.tables import sample
 EDITS = {"scenario": ('at = "b2"', 'at = "b1"'), "network": ("received > 0", "received >= 0")}
 HOLDING = {"scenario": "no-phantom", "network": "bounded"}
 SEARCH = "search --strategy swarm --examples 30"
-SIMULATE = "simulate --runs 30 --moves 0.02"
+SIMULATE = "simulate --seeds 30 --moves 0.02"
 FORMS = {
     "text": " is violated, ",
     "steps": " is violated, ",
@@ -82,7 +82,7 @@ def test_run_validate_and_replay_give_the_same_json_keys_for_toml_and_python(sto
     arguments = {"link", "move"}  # of the first step's action
     scenario, network = (
         [
-            as_json("run --tasks --times 1", model)[1]["runs"][0].keys(),
+            as_json("run --tasks --seeds 1", model)[1]["runs"][0].keys(),
             as_json("validate", stored("logs", kind), "--of", model)[1].keys(),
             as_json("replay", stored("trace", kind), "--model", model)[1].keys() - arguments,
         ]

@@ -10,9 +10,6 @@ MODEL = "roamcheck.examples.two_phase_commit"
 OLD_SPELLINGS = [
     ("hunt", "--examples", "--help-all"),
     ("search", "--examples", "--help-all"),
-    ("simulate", "--runs", "--help"),
-    ("evaluate", "--runs", "--help"),
-    ("run", "--times", "--help"),
 ]
 
 

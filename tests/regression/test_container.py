@@ -38,11 +38,11 @@ COMMANDS = [
     "check peers-b --tell none",
     "check child-above-parent --tell none; {} replay " + TRACE,
     "search child-above-parent --examples 50 --seed 1 --tell none",
-    "simulate child-above-parent --runs 5",
+    "simulate child-above-parent --seeds 5",
     "prove --filters overlap-queue",
     "sweep client-migration --out swept --master none; {} report swept --master none",
     "run broker-migration --logs runs > /dev/null && {} validate runs",
-    "evaluate C2 --runs 1 --speeds 2 --set publishes=5 --set lasts=10 --out runs.d --master none",
+    "evaluate C2 --seeds 1 --speeds 2 --set publishes=5 --set lasts=10 --out runs.d --master none",
     "scenarios --enumerate --brokers 2 --kinds migrate",
     "list protocols",
 ]

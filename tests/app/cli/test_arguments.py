@@ -59,7 +59,7 @@ def run(tmp_path, monkeypatch):
         "search idle.py --seed 1 --seed 2",
         "simulate idle.py --set size=1 --set size=2",
         "probability idle.py --max-states 1 --max-states 2",
-        "scenarios list --json a --json b",
+        "scenarios show figure-1b --json a --json b",
     ],
 )
 def test_two_values_for_one_option_are_refused(run, line):

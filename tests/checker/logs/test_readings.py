@@ -140,7 +140,7 @@ def pings():
 def test_a_real_run_is_judged(tmp_path, least, code):
     model = tmp_path / "pings.py"
     model.write_text(PINGS.replace("LEAST", str(least)))
-    result = roamcheck("run", model, "--tasks", "--times", "1", "--logs", tmp_path)
+    result = roamcheck("run", model, "--tasks", "--seeds", "1", "--logs", tmp_path)
     assert result.returncode == code, result.stdout + result.stderr
     assert validate(tmp_path / "0000", str(model)).verdict is Conformance.RUN
     first = json.loads((tmp_path / "0000/a.ndjson").read_text().splitlines()[0])

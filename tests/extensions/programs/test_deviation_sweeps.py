@@ -100,7 +100,7 @@ def test_a_stored_subtree_is_read_back_with_its_types():
 
 @pytest.mark.parametrize("outcomes", [["eval", "1"], ["dict", ["tuple", 1, 2]], [], 3])
 def test_a_stored_subtree_can_name_nothing_else(outcomes):
-    data = {"format": "roamcheck-outcomes/1", "facts": ["frozenset"], "outcomes": outcomes}
+    data = {"format": "roamcheck-outcomes/2", "facts": ["frozenset"], "outcomes": outcomes}
     with pytest.raises(ValueError, match=r"Error|expected"):
         Subtree.from_text(json.dumps(data))
 

@@ -213,7 +213,7 @@ def network(handler=""):
 )
 def test_handler_exception_in_a_tcp_run_is_reported_as_a_violation(handler, tmp_path):
     (tmp_path / "raising.py").write_text(RAISING)
-    options = "--set", f"handler={handler}", "--tasks", "--times", 2, "--logs", "logs"
+    options = "--set", f"handler={handler}", "--tasks", "--seeds", 2, "--logs", "logs"
     results = [roamcheck("run", "raising.py", *options, cwd=tmp_path)]
     if handler != "start":
         options = "--of", "raising.py", "--trace", "t.jsonl"

@@ -243,7 +243,7 @@ def test_setting_a_running_timer_restarts_it_in_a_simulation(latency, expired):
 def test_library_examples_run_over_tcp(example, flags, verdict, tmp_path):
     model = str(EXAMPLES / f"{example}.py")
     small = "extras=0" if example == "http2" else "frames=1"
-    roamcheck("run", model, "--tasks", "--times", 1, "--set", small, "--logs", tmp_path, *flags)
+    roamcheck("run", model, "--tasks", "--seeds", 1, "--set", small, "--logs", tmp_path, *flags)
     assert validate(tmp_path / "0000", model).verdict is verdict
 
 

@@ -110,7 +110,7 @@ class Announcer(Node):
 
 @pytest.mark.parametrize("fixed", [False, True])
 def test_takeover_bug_shows_on_sockets_and_its_log_validates(fixed, tmp_path):
-    options = "--set", f"fixed={fixed}", "--tasks", "--times", 25, "--logs", tmp_path
+    options = "--set", f"fixed={fixed}", "--tasks", "--seeds", 25, "--logs", tmp_path
     assert roamcheck("run", TAKEOVER, *options).returncode == (not fixed)
     overlap = next(
         path.parent

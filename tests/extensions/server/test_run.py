@@ -100,7 +100,7 @@ def test_tcp_run_is_cut_off_at_its_time_limit(tmp_path: Path) -> None:
 
 
 def test_run_command_summary_includes_the_model_checking_verdicts(tmp_path: Path) -> None:
-    command = roamcheck("run", "client-then-broker", "--times", 2, "--logs", tmp_path / "runs.d")
+    command = roamcheck("run", "client-then-broker", "--seeds", 2, "--logs", tmp_path / "runs.d")
     output, _ = command.communicate(timeout=60)
     assert command.returncode == 1
     assert "delivered" in output
@@ -138,7 +138,7 @@ def test_run_command_reports_bad_input_in_one_line_and_exits_2(
 
 
 def test_node_processes_exit_when_the_command_is_killed() -> None:
-    command = roamcheck("run", "broker-migration", "--times", 1_000_000, stdout=subprocess.DEVNULL)
+    command = roamcheck("run", "broker-migration", "--seeds", 1_000_000, stdout=subprocess.DEVNULL)
     children: list[str] = []
     task = Path(f"/proc/{command.pid}/task/{command.pid}/children")
     if not task.parent.exists():
@@ -172,7 +172,7 @@ def test_run_command_drives_nodes_started_by_the_serve_command(tmp_path: Path) -
     for node in nodes:
         assert node.stdout is not None
         assert "listens" in node.stdout.readline()
-    command = roamcheck("run", scenario, "--peers", peers, "--times", 2)
+    command = roamcheck("run", scenario, "--peers", peers, "--seeds", 2)
     output, _ = command.communicate(timeout=60)
     for node in nodes:
         node.kill()

@@ -83,7 +83,7 @@ def test_delivery_and_log_continue_after_a_broker_restarts(deployment):
 def test_driver_needs_the_secret_and_served_nodes_log_its_runs(deployment, tmp_path, monkeypatch):
     secret, key = "correct horse battery", tmp_path / "key"
     key.write_text(secret)
-    command = "run", MODEL, "--peers", deployment.peers, "--times", 2, "--logs", tmp_path / "runs"
+    command = "run", MODEL, "--peers", deployment.peers, "--seeds", 2, "--logs", tmp_path / "runs"
     assert "cannot connect to b1" in roamcheck(*command).stderr
     for name in NODES:
         deployment.start(name, "--secret-file", key)
@@ -114,7 +114,7 @@ def test_each_run_command_gives_its_nodes_a_fresh_secret(monkeypatch):
         run, "start_tasks", lambda nodes, key: secrets.add(key) or start(nodes, key)
     )
     for _ in range(2):
-        assert "1 runs" in roamcheck("run", MODEL, "--tasks", "--times", 1).stdout
+        assert "1 runs" in roamcheck("run", MODEL, "--tasks", "--seeds", 1).stdout
     assert [*map(len, secrets)] == [32, 32]
 
 

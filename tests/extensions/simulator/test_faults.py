@@ -153,7 +153,7 @@ def test_capacity_is_validated_but_not_applied(tmp_path):
         "def short(reader): return len(reader.got) < 3\n"
         "net = Network({'a': Sender((1, 2, 3)), 'reader': Reader()}, capacity=1, always=[short])\n"
     )
-    done = roamcheck("simulate", "burst.py", "--runs", 1, "--traces", "t", cwd=tmp_path)
+    done = roamcheck("simulate", "burst.py", "--seeds", 1, "--traces", "t", cwd=tmp_path)
     assert (done.returncode, "capacity" in done.stdout) == (1, False)
     (trace,) = (tmp_path / "t").iterdir()
     assert replay(trace, tmp_path / "burst.py").warnings == ()
@@ -166,7 +166,7 @@ def test_capacity_is_validated_but_not_applied(tmp_path):
 )
 def test_example_fails_unless_fixed_and_every_run_replays(name, fix, tmp_path):
     model = EXAMPLES / f"{name}.py"
-    args = ("simulate", model, "--runs", 6)
+    args = ("simulate", model, "--seeds", 6)
     assert roamcheck(*args, "--traces", "bug", cwd=tmp_path).returncode == 1
     assert roamcheck(*args, "--set", fix, "--log", "fix", cwd=tmp_path).returncode == 0
     assert len([replay(trace, model) for trace in tmp_path.glob("*/*.jsonl")]) == 7

@@ -131,7 +131,7 @@ def test_every_simulated_violation_is_in_the_stored_model_checking_results(proto
 def test_simulating_with_the_same_seed_gives_the_same_output_and_replayable_traces(
     tmp_path: Path,
 ) -> None:
-    args = ("simulate", "child-above-parent", "--moves", "1", "--runs", "50", "--traces", "t")
+    args = ("simulate", "child-above-parent", "--moves", "1", "--seeds", "50", "--traces", "t")
     first, second = (roamcheck(*args, cwd=tmp_path) for _ in range(2))
     assert first.stdout == second.stdout
     assert (first.returncode, first.stderr) == (1, "")

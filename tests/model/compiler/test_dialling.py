@@ -79,7 +79,7 @@ def test_run_command_opens_and_closes_links_as_the_model_does(network, tmp_path)
         "from roamcheck import Close, Crash, Open, Restart\n"
         f"from support.dialling import dial, scripted\nnetwork = {network}\n"
     )
-    options = ["--tasks", "--times", 6, "--for", 5, "--json", "-"]
+    options = ["--tasks", "--seeds", 6, "--for", 5, "--json", "-"]
     done = roamcheck("run", "dialler.py:network", *options, cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     assert {run["verdict"] for run in json.loads(done.stdout)["runs"]} == {"a run of the model"}

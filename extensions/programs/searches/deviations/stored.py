@@ -52,7 +52,7 @@ class Subtree(NamedTuple):
         """Parse the JSON of `to_text`. Raises ValueError if it is malformed."""
         try:
             data = parse_json(text)
-            if data["format"] not in (formats.OUTCOMES, formats.OUTCOMES_1):
+            if data["format"] != formats.OUTCOMES:
                 raise ValueError(f"expected the format {formats.OUTCOMES}")
             subtree = cls(frozenset(decoded(data["facts"])), dict(decoded(data["outcomes"])))
         except (LookupError, TypeError, RecursionError) as error:

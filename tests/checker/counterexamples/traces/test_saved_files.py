@@ -127,7 +127,7 @@ def test_every_node_name_has_its_own_log_file(tmp_path):
 
 def test_run_command_keeps_logs_in_the_log_folder_when_a_node_name_is_a_path(tmp_path):
     write_model(tmp_path, "../x")
-    result = roamcheck("run", "model.py", "--tasks", "--times", 1, "--logs", "out", cwd=tmp_path)
+    result = roamcheck("run", "model.py", "--tasks", "--seeds", 1, "--logs", "out", cwd=tmp_path)
     assert result.returncode == 1, result.stderr
     assert [path.parent.name for path in tmp_path.rglob("*.ndjson")] == ["0000", "0000"]
 

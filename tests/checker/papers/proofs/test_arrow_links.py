@@ -197,7 +197,7 @@ def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invaria
         list(arrow_links.STRENGTHENING),
     )
     exercised = proved["unbounded"]["refinement"]["exercised"]
-    assert min(exercised["receive mig"], exercised["change filters"]) > 0  # released keys
+    assert min(exercised["receive request"], exercised["change f"]) > 0
     steps = proved["unbounded"]["single_steps"]
     assert (steps["passed"], steps["paths"]) == (True, 126_698)
     assert (skipped["verdict"], skipped["why"]) == (

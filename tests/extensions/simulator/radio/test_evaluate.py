@@ -85,26 +85,10 @@ def test_resume_does_not_reuse_the_runs_of_another_simulator(tmp_path, monkeypat
     assert pq.read_table(tmp_path / "kept" / "previous-1" / "runs.parquet").num_rows == 2
 
 
-@pytest.mark.parametrize(
-    "command", ["simulate C2", "evaluate C2 --master=none --speeds=2 --protocols=mft-pubsub"]
-)
-@pytest.mark.parametrize("setting", ["spreads=0.05", "joins=-80"])
-def test_ignored_parameter_is_accepted_with_a_warning(command, setting, tmp_path) -> None:
-    def run(name, *extra):
-        out = [f"--out={name}"] if command.startswith("evaluate") else []
-        options = "--runs=1", "--set=lasts=10", "--json=-"
-        return roamcheck(*command.split(), *options, *out, *extra, cwd=tmp_path)
-
-    plain, result = run("plain"), run("set", f"--set={setting}")
-    assert result.returncode == 0
-    assert "warning" not in plain.stderr
-    assert result.stderr.count(f"warning: --set {setting.partition('=')[0]} ") == 1
-    assert json.loads(result.stdout)["delay"] == json.loads(plain.stdout)["delay"]
-    assert {"spreads", "joins"} <= json.loads(result.stdout)["world"].keys()
-
-
 def test_noise_that_keeps_the_channel_busy_gets_a_warning() -> None:
-    result = roamcheck("simulate", "C2", "--runs=1", "--set=lasts=5", "--set=noise=-90", "--json=-")
+    result = roamcheck(
+        "simulate", "C2", "--seeds=1", "--set=lasts=5", "--set=noise=-90", "--json=-"
+    )
     assert "no node ever finds the channel idle" in result.stderr
     assert json.loads(result.stdout)["sent"] == 0
 
@@ -145,7 +129,7 @@ def test_skew_is_refused_without_shadow() -> None:
     "command", ["simulate C2 --protocol", "evaluate C2 --master=none --out=kept --protocols"]
 )
 def test_pubsub_parameter_is_refused_only_with_aodv(command, protocol, tmp_path) -> None:
-    options = "--runs=1", "--set=lasts=5", "--set=publisher_acks=1"
+    options = "--seeds=1", "--set=lasts=5", "--set=publisher_acks=1"
     result = roamcheck(*command.split(), protocol, *options, cwd=tmp_path)
     assert result.returncode == (2 if protocol == "aodv" else 0)
     assert ("publisher_acks has no effect" in result.stderr) == (protocol == "aodv")
@@ -162,7 +146,7 @@ def test_pubsub_parameter_is_refused_only_with_aodv(command, protocol, tmp_path)
 def test_a_reading_is_refused_unless_some_protocol_has_it(
     command, reading, subject, code, tmp_path
 ) -> None:
-    options = "--runs=1", "--set=lasts=5", f"--reading={reading}"
+    options = "--seeds=1", "--set=lasts=5", f"--reading={reading}"
     result = roamcheck(*command.split(), *options, cwd=tmp_path)
     assert result.returncode == code
     assert result.stderr.count("has no effect") == 1
@@ -174,5 +158,5 @@ def test_simulated_runs_are_saved_before_they_are_printed(tmp_path, monkeypatch)
     path = tmp_path / "runs.jsonl"
     saved = []
     monkeypatch.setattr(radio_simulation, "print_runs", lambda *_: saved.append(path.exists()))
-    assert roamcheck("simulate", "C2", "--runs=1", "--set=lasts=5", "--json", path).returncode == 0
+    assert roamcheck("simulate", "C2", "--seeds=1", "--set=lasts=5", "--json", path).returncode == 0
     assert saved == [True]

@@ -61,7 +61,7 @@ def test_exception_in_a_handler_is_the_fault_of_the_variant():
 
 
 def test_figures_of_the_papers_are_not_shown_as_measured():
-    done = roamcheck("simulate", "C2", "--protocol", boxes.__file__, "--runs", 1, *SHORT_OPTIONS)
+    done = roamcheck("simulate", "C2", "--protocol", boxes.__file__, "--seeds", 1, *SHORT_OPTIONS)
     assert "\nmft-pubsub, published  " in done.stdout
     assert "not measured here" in done.stdout
     tables = done.stdout.partition("MEASURED")[0]

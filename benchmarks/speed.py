@@ -29,14 +29,6 @@ from spin import pan
 
 TOOLS = ("roamcheck", "baseline", "baseline-first", "spin", "naive")
 BASELINE_ENV = {"PYTHONPATH": ""}  # so that it imports its own package
-# The names that the models use, and what release 0.2.0 called them. Later releases accept both.
-OLD_NAMES = {
-    "constraint": "within",
-    "early_timeouts": "early",
-    "eventually_always": "at_last",
-    "in_flight": "under_way",
-    "when_quiescent": "at_rest",
-}
 Launcher = Callable[[str, str, list[str], int], harness.Run]
 
 
@@ -46,17 +38,12 @@ def run_roamcheck(command: str, model: str, options: list[str], exit_code: int) 
     return run_timed([*harness.ROAMCHECK, command, target, *options], exit_code=exit_code)
 
 
-def with_old_names(text: str) -> str:
-    """Translate a model or a setting for release 0.2.0."""
-    return re.sub(r"\w+", lambda word: OLD_NAMES.get(word[0], word[0]), text)
-
-
 def run_baseline(
     program: str, command: str, model: str, options: list[str], exit_code: int, *, is_first: bool
 ) -> harness.Run:
     """Run a command of another installation, on its own copy of the model.
 
-    With `is_first`, its cache is empty. Release 0.2.0 then compiles its kernels.
+    With `is_first`, its cache is empty.
     """
     with TemporaryDirectory() as name:
         folder = Path(name)
@@ -65,13 +52,10 @@ def run_baseline(
             for source in (ROOT / model, *ROOT.glob("examples/*.py")):
                 copy = folder / source.relative_to(ROOT)
                 copy.parent.mkdir(parents=True, exist_ok=True)
-                copy.write_text(with_old_names(source.read_text("utf-8")), "utf-8")
+                shutil.copyfile(source, copy)
             model = str(folder / model)
         env = BASELINE_ENV | ({"XDG_CACHE_HOME": str(folder / "cache")} if is_first else {})
-        # Earlier releases know the number of runs only as --examples.
-        options = ["--examples" if each == "--seeds" else each for each in options]
-        arguments = [program, command, model, *map(with_old_names, options)]
-        return run_timed(arguments, env=env, exit_code=exit_code)
+        return run_timed([program, command, model, *options], env=env, exit_code=exit_code)
 
 
 def time_check(case: Case, tool: str = "roamcheck", launch: Launcher = run_roamcheck) -> Record:

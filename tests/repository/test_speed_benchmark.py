@@ -39,11 +39,6 @@ def test_naive_search_and_reference_explorer_count_the_same_states(file, name, v
     assert int(run_timed(naive).output) == check(network, engine="reference").stats.states
 
 
-def test_a_baseline_gets_the_old_names_of_whole_words():
-    assert speed.with_old_names("check=eventually_always") == "check=at_last"
-    assert speed.with_old_names("net.in_flight, max_in_flight") == "net.under_way, max_in_flight"
-
-
 def test_searches_are_compared_per_step():
     runs = {
         "roamcheck": [{"cpu": 1, "steps": 3_000, "megabytes": 1}],

@@ -21,8 +21,9 @@ from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import with_payload
 from roamcheck.model.compiler.dialling import Dial, make_request, sends_of
 from roamcheck.model.compiler.moves import MOVE_SUFFIX
-from roamcheck.model.interface import Model, State, Step, step_input
+from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.nodes.sends import Close, Open
+from roamcheck.nodes.values.added_fields import without_unhashed
 
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
 SILENCE = "a partition times out only the end of a connection that awaits an acknowledgement"
@@ -132,3 +133,24 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     if lane_count(executed.model) > 1:
         yield from ((old, CROSSING) for old in single_lane_states(executed.model, executed.after))
     yield with_timeouts(executed.model, executed.after), SILENCE
+    yield from former_protocol_states(executed)
+
+
+def former_protocol_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
+    """Do as `former_states`, for the fixes in the bundled protocols that a network may run."""
+    # Slow to import.
+    from roamcheck.spec.messages import Filters
+
+    from .aodv_corrections import CORRECTION, former_aodv_state
+    from .scenario_traces import FILTERS_VERSION, LISTED_FILTERS
+
+    model, step = executed.model, executed.step
+    if (former := former_aodv_state(model, step, executed.before)) is not None:
+        yield former, CORRECTION
+    # The repair acts as it used to if the message that it takes lacks the newer fields.
+    if (queue := step.footprint.takes) is not None:
+        before = list(executed.before)
+        before[queue] = without_unhashed(before[queue])
+        if not isinstance(after := fire(model, step, tuple(before)), Disabled):
+            is_filters = isinstance(executed.message, Filters)
+            yield after, FILTERS_VERSION if is_filters else LISTED_FILTERS

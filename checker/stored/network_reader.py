@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -116,9 +116,11 @@ class NetworkRecording(Recording):
     is_summarized: bool = False  # whether nodes hold runtime internals, and are hashed by summary
     is_lenient: bool = False  # whether to accept states whose old digests cannot be reproduced
     has_other_secrets: bool = False  # whether to accept any state, since a secret may differ
-    # Yields the states that earlier releases may have reached by a step, each with the bug fix.
-    released_states: Callable[[TraceStep], Iterable[tuple[State, str]]] = former_states
     text_cache: dict[Any, str] = field(default_factory=dict, compare=False, repr=False)
+
+    @property
+    def subject(self) -> str:
+        return str(self.inputs["network"])
 
     @property
     def is_followed_portably(self) -> bool:
@@ -225,7 +227,7 @@ class NetworkRecording(Recording):
 
     def correction(self, step: TraceStep) -> str | None:
         """Describe the later bug fix, if any, that makes an old trace differ at this step."""
-        former = self.released_states(step)
+        former = former_states(step)
         return next((reason for old, reason in former if self.has_state(step.number, old)), None)
 
     def steps_with_legacy_label(self, model: Model, recorded: RecordedStep) -> list[int]:
@@ -339,6 +341,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require(key, type(data.get(key)) in types)
     conjunct, values = data["breach"].get("conjunct"), data["breach"].get("values")
     require("breach", isinstance(conjunct, str) and isinstance(values, dict))
+    require("breach", all(isinstance(value, str) for value in values.values()))
     require("set", all(isinstance(value, str) for value in data["set"].values()))
     for key in TEXT_LISTS:
         require(key, all(isinstance(item, str) for item in data.get(key) or ()))

@@ -17,14 +17,13 @@ from roamcheck.app.pages import page
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.view import TraceView
 from roamcheck.checker import recordings
-from roamcheck.checker.papers import trace_format
+from roamcheck.checker.counterexamples.traces.stored.listing import ending_lines, step_line
 from roamcheck.checker.papers.coverage.instrumentation import source, tags
 from roamcheck.checker.papers.coverage.line_tags import (
     Lines,
     describe,
     parse_citations,
 )
-from roamcheck.checker.stored import network_reader
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.support.text import format_ranges, plural
@@ -32,7 +31,6 @@ from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.report.wording import overview
 from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.spec.messages import describe as describe_message
 from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import ALGORITHMS, KNOWN_PROTOCOLS
 
@@ -142,7 +140,7 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
     view = replayed(cause, text, model, obstacles)
     if isinstance(view, str):
         sentence = failure_text(cause)
-        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(cause, text)}'
+        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(text)}'
     else:
         sentence = view.sentence or cause["conjunct"]
         detail = f'<p class="detail">{escape(view.detail)} {escape(critical_step(view))}</p>'
@@ -186,22 +184,15 @@ def critical_step(view: TraceView) -> str:
     return f"Step {number} runs {lines}."
 
 
-def recorded_steps(cause: Row, text: str) -> str:
+def recorded_steps(text: str) -> str:
     """Return an HTML listing of the steps in the trace file, without loading the model."""
-    loads = network_reader.loads if "network" in cause else trace_format.loads
     try:
-        recording = loads(text, "the trace")
+        recording = recordings.parse_recording(text, "the trace")
     except RoamcheckError:
         return f"<pre>{escape(text)}</pre>"
-    lines = []
-    for step in recording.steps:
-        message = "" if step.message is None else f"  {describe_message(step.message)}"
-        lines.append(f"{step.number:3}  {step}{message}")
-    if (loop := recording.header.loop) is not None:
-        lines.append(f"Steps {loop + 1}–{len(recording.steps)} repeat forever.")
-    if (violation := recording.header.violation) is not None:
-        lines.append(f"Violation: {violation}")
-    listing = "\n".join(lines)
+    listing = "\n".join(
+        [*map(step_line, recording.steps), *ending_lines(recording, "not confirmed")]
+    )
     scenario = getattr(recording.header, "scenario", None)  # a network's trace has none
     return f"{'' if scenario is None else start_strip(scenario)}<pre>{escape(listing)}</pre>"
 

@@ -28,7 +28,7 @@ from roamcheck.checker.counterexamples.traces.fates import (
 from roamcheck.checker.counterexamples.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.counterexamples.traces.tracking import send_records
 from roamcheck.checker.counterexamples.wording.paths import prefixes
-from roamcheck.checker.counterexamples.wording.published import message_kind
+from roamcheck.checker.counterexamples.wording.published import message_data, message_kind
 from roamcheck.checker.support.storage.jsonlines import encode_line
 from roamcheck.checker.support.text import escape_controls, without_lists
 from roamcheck.checker.verdicts.failures import INDENT
@@ -127,17 +127,22 @@ def name_record(step: TraceStep, end: End) -> dict[str, int]:
 
 
 def step_record(
-    presenter: Presenter, number: int, action: str, arguments: dict[str, str], message: Any
+    presenter: Presenter | None, number: int, action: str, arguments: dict[str, str], message: Any
 ) -> dict[str, Any]:
     """Return the JSON keys of a step that are known without executing it.
 
     A step on a link has both ends in its argument `link`, as "a–b". Otherwise "from" is the acting
-    node. `message` is what the step consumes, or None.
+    node. `message` is what the step consumes, or None. Without a `presenter`, it must be a message
+    that a scenario's trace stores.
     """
     actor = next((arguments[key] for key in ACTOR_ARGUMENTS if key in arguments), None)
-    ends = arguments["link"].split("–") if "link" in arguments else (actor, arguments.get("to"))
+    ends = actor, arguments.get("to")
+    if "link" in arguments:
+        ends = arguments["link"].partition("–")[::2]
     record = {"step": number, "kind": action, "from": ends[0], "to": ends[1], "message": None}
-    if message is not None:
+    if message is not None and presenter is None:
+        record["message"] = message_data(message)
+    elif message is not None and presenter is not None:
         record["message"] = presenter.message_record(message)
         if "from" in arguments and (description := presenter.description(message)):
             record["description"] = description

@@ -13,11 +13,16 @@ from typing import TYPE_CHECKING, Any
 
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.interface import Model, State, Step
+from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.masking import split_at_names
 from roamcheck.nodes.violation import Violation
 
 if TYPE_CHECKING:
     from roamcheck.checker.verdicts.deviation import Deviation
+
+
+class ModelNotNamed(UsageError):
+    """A trace can be executed only with the user's network or variant, and none was named."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +59,11 @@ class Recording(ABC):
 
     header: RecordedHeader
     steps: tuple[RecordedStep, ...]
+
+    @property
+    @abstractmethod
+    def subject(self) -> str:
+        """The name of the recorded network or scenario."""
 
     @property
     def is_followed_portably(self) -> bool:

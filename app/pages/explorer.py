@@ -40,8 +40,8 @@ from roamcheck.checker.counterexamples.traces.outlook import LIVENESS_KINDS, SUP
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, live_node, with_times
 from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming, extended
 from roamcheck.checker.engines import auto
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.hunts.sampling.outlook import Lookahead, Prospect
+from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.outlook import Lookahead, Prospect
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Violated

@@ -12,8 +12,8 @@ from dataclasses import is_dataclass, replace
 from time import monotonic
 from typing import Any
 
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.hunts.sampling.monitor import Monitor
+from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.monitor import Monitor
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.snapshot import Snapshot
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
 
-from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.checker.families.result import SeedResult
 from roamcheck.checker.support.facts import coverage_line, detail
 from roamcheck.checker.support.options import require_integer
 from roamcheck.checker.support.text import plural

@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck import Network, Node, check, hunt, load
-from roamcheck.checker.hunts.cause_wording import cause_sentence
+from roamcheck.checker.families.cause_wording import cause_sentence
 from support.commands import roamcheck
 
 SMALL = {"nodes": 2, "examples": 2, "strategy": "swarm"}

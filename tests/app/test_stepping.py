@@ -21,7 +21,7 @@ from roamcheck import (
     start,
     variant,
 )
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.spec.repaired import mftr_alg2_events as alg2
 from roamcheck.spec.state import Broker, Subscriber
 

@@ -7,7 +7,7 @@ import pytest
 from roamcheck import Network, Node, Program, acyclic, check, counter, hunt, prove
 from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.proofs.acyclic import ranks
-from roamcheck.checker.proofs.acyclic.second_opinion import SecondOpinion
+from roamcheck.checker.questions.second_opinion import SecondOpinion
 
 PAIR = {"a": ["b"], "b": ["a"]}
 WARNED = ["no-hop:by_name"]

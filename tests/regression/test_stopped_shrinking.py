@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from roamcheck.checker.core.results import early
+from roamcheck.checker.executions.shrinking import _Shrinker
 from roamcheck.checker.hunts.networks import slow_path
 from roamcheck.checker.hunts.networks.counterexamples.shrinking import Shrinker
 from roamcheck.checker.hunts.sampling.sampler import Sampler
-from roamcheck.checker.hunts.sampling.shrinking import _Shrinker
 from roamcheck.checker.hunts.search import SeedSearch
-from roamcheck.checker.papers.hunts import shrinking as papers
+from roamcheck.checker.papers.families import shrinking as papers
 from roamcheck.checker.scopes.networks import confirmation
 from roamcheck.checker.support import winding_up
 from roamcheck.checker.support.interrupts import check_interrupt

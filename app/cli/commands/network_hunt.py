@@ -8,9 +8,9 @@ from roamcheck.app.cli.reporter import trace_stem
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
-from roamcheck.checker.hunts.interface import FindingFiles
-from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
-from roamcheck.checker.hunts.networks.findings import GraphFinding
+from roamcheck.checker.families.findings import FindingFiles
+from roamcheck.checker.families.networks.findings import GraphFinding
+from roamcheck.checker.families.networks.graph_use import built_links
 from roamcheck.checker.hunts.networks.system import GraphSystem
 from roamcheck.checker.questions.samples import GraphHunt
 from roamcheck.checker.support.output import output_hidden

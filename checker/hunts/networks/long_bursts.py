@@ -17,8 +17,8 @@ from itertools import islice, permutations, product
 from random import Random
 from typing import Any, NamedTuple
 
-from roamcheck.checker.hunts import long_bursts
-from roamcheck.checker.hunts.long_bursts import LENGTH, SEEDS, STEPS_PER_REPEAT, Repeats
+from roamcheck.checker.families import long_bursts
+from roamcheck.checker.families.long_bursts import LENGTH, SEEDS, STEPS_PER_REPEAT, Repeats
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.limits.gauge import Gauge

@@ -22,11 +22,12 @@ from typing import NamedTuple, TypeVar
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle, is_lone_program
 from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.executions.monitor import INVARIANTS
+from roamcheck.checker.families.findings import Failure, HuntRun
+from roamcheck.checker.families.networks.settings import NetworkHunt, Refusal
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
-from roamcheck.checker.hunts.interface import Failure, HuntRun
 from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
-from roamcheck.checker.hunts.sampling.monitor import INVARIANTS
 from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
@@ -41,7 +42,6 @@ from roamcheck.nodes.warning_codes import CodedWarning
 from .counterexamples.shrinking import QUICKLY_COMPILED, SMALL
 from .monitors.judgement import generalized
 from .runs import Doubt, Exercise, FastRun
-from .settings import NetworkHunt, Refusal
 from .system import system_for
 
 NODES_PER_SEARCH = 24  # divided by the graph's size, this gives the runs of one search

@@ -13,10 +13,10 @@ from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
+from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.model.interface import State
 
 from .known_steps import Taken
-from .lazy_graph import LazyGraph
 from .sampler import SampledRun, Sampler
 
 

@@ -18,6 +18,7 @@ from roamcheck.checker.counterexamples.traces.deadlines import late_violations, 
 from roamcheck.checker.counterexamples.traces.lassos import awaited_goals
 from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.liveness.properties import LIVENESS
+from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph, StateNode
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
@@ -35,7 +36,6 @@ from roamcheck.checker.verdicts.verdict import (
 from roamcheck.model.interface import Measure, Model, Property, PropertyKind
 from roamcheck.nodes.violation import Violation
 
-from .lazy_graph import HandlerRaised, LazyGraph, StateNode
 from .weights import Weigh, Weights, draw
 
 Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order

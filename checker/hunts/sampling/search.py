@@ -23,6 +23,8 @@ from roamcheck.checker.core.results.result import Discovery, Result
 from roamcheck.checker.core.system import ModelBuilder, System, Uses
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.engines import auto
+from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.shrinking import shrink
 from roamcheck.checker.support.interrupts import defer_interrupts, is_interrupt_pending
 from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.checker.support.storage.filenames import safe_stem
@@ -39,10 +41,8 @@ from roamcheck.model.support import formats
 from roamcheck.nodes.guards.barrier import as_callback
 
 from . import random_walks
-from .lazy_graph import LazyGraph
 from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
 from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
-from .shrinking import shrink
 
 
 def search_system(

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.families.sizes import counted
 from roamcheck.checker.support.text import plural
 
 from .costs import UNITS

@@ -15,12 +15,13 @@ from hashlib import blake2b
 from itertools import count
 from random import Random
 
+from roamcheck.checker.papers.families.hunt import Hunt
+from roamcheck.checker.papers.families.network import RunningBrokers
+from roamcheck.checker.papers.families.runs import BrokerRun
+
 from .drawing import ScenarioDriver, draw_setup
-from .hunt import Hunt
 from .hunter import Hunter
 from .mixes import RunMix, mix_of
-from .network import RunningBrokers
-from .runs import BrokerRun
 
 RACE_PULSES = (0, 0, 1, 1, 2, 4)  # the choices for the number of pulses between two racing moves
 REST_CHANCES = (0.15, 0.4, 0.4, 1)  # each run draws its probability of a rest after a move

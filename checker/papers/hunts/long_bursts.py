@@ -2,7 +2,7 @@
 
 These long bursts test a user's variant. Each has the fewest nodes, one kind of move, no losses, and
 hardly any races. So the published protocol usually passes, and only the length of a failing run
-needs shrinking. `checker/hunts/long_bursts.py` chooses the lengths.
+needs shrinking. `checker/families/long_bursts.py` chooses the lengths.
 """
 
 from __future__ import annotations
@@ -13,18 +13,25 @@ from dataclasses import replace
 from random import Random
 from typing import NamedTuple
 
-from roamcheck.checker.hunts.bursts import USUAL_LIMITS
-from roamcheck.checker.hunts.long_bursts import FIRST_LOOK, LENGTH, STEPS_PER_REPEAT, Repeats
+from roamcheck.checker.families.bursts import USUAL_LIMITS
+from roamcheck.checker.families.long_bursts import FIRST_LOOK, LENGTH, STEPS_PER_REPEAT, Repeats
+from roamcheck.checker.papers.families.hunt import Hunt, LongPattern
+from roamcheck.checker.papers.families.network import RunningBrokers
+from roamcheck.checker.papers.families.runs import (
+    BrokerRun,
+    LongBurst,
+    Placement,
+    RunStep,
+    Setup,
+    is_move,
+)
+from roamcheck.checker.papers.families.universe import FILTER_NAMES, PUBLISHERS
 from roamcheck.nodes.limits.growth import Growth
 from roamcheck.spec.own import own_fields
 
 from .bursts import WANTED, BurstDriver, Pattern
 from .drawing import draw_setup
-from .hunt import Hunt, LongPattern
 from .mixes import UNIFORM
-from .network import RunningBrokers
-from .runs import BrokerRun, LongBurst, Placement, RunStep, Setup, is_move
-from .universe import FILTER_NAMES, PUBLISHERS
 
 # These kinds of move alternate with their reverse, as subscribe does with unsubscribe. The user's
 # counter may count only one direction. So a round trip counts as one repeat, as long as the user's

@@ -14,16 +14,16 @@ from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Any, Literal, NamedTuple
 
+from roamcheck.checker.papers.families.hunt import Hunt
+from roamcheck.checker.papers.families.network import RunningBrokers
+from roamcheck.checker.papers.families.runs import RunStep, Setup
+from roamcheck.checker.papers.families.steps import InPlace, Slots, StepRules
 from roamcheck.spec.messages import Frame, kind
 
 from .drawing import DriverAtRest, draw_setup
-from .hunt import Hunt
 from .hunter import Hunter
 from .mixes import mix_of
-from .network import RunningBrokers
 from .payloads import Payloads
-from .runs import RunStep, Setup
-from .steps import InPlace, Slots, StepRules
 
 # Maps (message, number of events in it) to a size in bytes. The radio simulator supplies it.
 MessageSize = Callable[[Any, int], int]

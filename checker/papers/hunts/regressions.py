@@ -16,12 +16,12 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.checker.hunts.totals import Peaks
+from roamcheck.checker.papers.families.blame import own_failures, recorded_run, run_outcome
+from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 
-from .blame import own_failures, recorded_run, run_outcome
 from .hunter import Hunter
 from .reach import VariantReach
-from .runs import BrokerRun
 
 # A run may continue after violating one of these properties, since they concern only received
 # events. After any other failure, routes are wrong or events are astray, so what else breaks is a

@@ -8,15 +8,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from roamcheck.checker.hunts.samples import Sample, Seen
+from roamcheck.checker.families.samples import Sample, Seen
 from roamcheck.checker.hunts.search import SeedSearch
+from roamcheck.checker.papers.families.findings import ScenarioHunter, SeedFinding
+from roamcheck.checker.papers.families.result import HuntResult, decisive
+from roamcheck.checker.papers.families.runs import BrokerRun
+from roamcheck.checker.papers.families.system import HuntSystem, require_base, review_mutants
 from roamcheck.checker.verdicts.verdict import NotApplicable, Verdict
 
-from .findings import ScenarioHunter, SeedFinding
 from .hunter import Hunter
-from .result import HuntResult, decisive
-from .runs import BrokerRun
-from .system import HuntSystem, require_base, review_mutants
 
 
 class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):

@@ -15,10 +15,10 @@ from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.second_search import Trial, size_limit, with_assumptions_tried
 from roamcheck.checker.core.unstated import Assumption
+from roamcheck.checker.families.networks.findings import GraphFinding
+from roamcheck.checker.families.networks.settings import NetworkHunt
 from roamcheck.checker.graphs.adjacency import Graph
-from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.search import GraphResult
-from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import (
     STORED_NAME,
     ListsScopes,

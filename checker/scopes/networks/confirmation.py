@@ -21,8 +21,8 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.counterexamples.traces.execution import execute_step
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
+from roamcheck.checker.families.networks.settings import NetworkHunt
 from roamcheck.checker.graphs.adjacency import Graph
-from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.scopes.verdict import STORED_NAME
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.recorder import path_to_failure

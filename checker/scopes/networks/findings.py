@@ -7,16 +7,16 @@ from typing import Any
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.counterexamples.wording.display import display_name
-from roamcheck.checker.hunts.interface import Failure, FindingFiles
-from roamcheck.checker.hunts.networks.coverage.graph_use import built_links
-from roamcheck.checker.hunts.networks.findings import (
+from roamcheck.checker.families.findings import Failure, FindingFiles
+from roamcheck.checker.families.networks.findings import (
     GraphFinding,
     cause_of,
     moves_of,
     setting_options,
 )
+from roamcheck.checker.families.networks.graph_use import built_links
+from roamcheck.checker.families.networks.settings import GRAPH, NetworkHunt
 from roamcheck.checker.hunts.networks.monitors.judgement import generalized
-from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt
 from roamcheck.checker.support.text import plural
 
 from .confirmation import GraphTrace

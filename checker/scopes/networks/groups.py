@@ -18,8 +18,8 @@ from typing import Any
 
 import networkx as nx
 
+from roamcheck.checker.families.networks.settings import NetworkHunt, is_refusal, link_list
 from roamcheck.checker.graphs.adjacency import Graph, editable, node_names
-from roamcheck.checker.hunts.networks.settings import NetworkHunt, is_refusal, link_list
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.compiler.network_layout import both_directions
 from roamcheck.model.compiler.validation import validate_keywords

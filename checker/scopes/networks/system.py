@@ -10,20 +10,16 @@ from dataclasses import dataclass, fields, replace
 from typing import Any, NoReturn, cast
 
 from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.families.networks.graph_use import graph_warnings, ignores, param_warnings
+from roamcheck.checker.families.networks.settings import GRAPH, NetworkHunt, with_size
+from roamcheck.checker.families.sizes import counted
 from roamcheck.checker.graphs.adjacency import node_names
-from roamcheck.checker.hunts.networks.coverage.graph_use import (
-    graph_warnings,
-    ignores,
-    param_warnings,
-)
-from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, with_size
 from roamcheck.checker.hunts.networks.system import (
     GraphSystem,
     common_name,
     hunt_of,
     require_properties,
 )
-from roamcheck.checker.hunts.sizes import counted
 from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
 from roamcheck.checker.support.facts import coverage_line
 from roamcheck.checker.support.options import as_sizes, require_integer

@@ -21,7 +21,7 @@ from time import monotonic
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder, Uses
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.sampling.live_runs import Memory
 from roamcheck.checker.hunts.sampling.search import search_with
 from roamcheck.checker.support.options import SamplingOptions

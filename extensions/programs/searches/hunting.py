@@ -24,9 +24,9 @@ from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_lone_p
 from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.unstated import ATOMIC_HANDLERS
+from roamcheck.checker.executions.monitor import INVARIANTS
 from roamcheck.checker.hunts.sampling.forward_runs import ForwardReport
 from roamcheck.checker.hunts.sampling.live_runs import fails_to_start
-from roamcheck.checker.hunts.sampling.monitor import INVARIANTS
 from roamcheck.checker.hunts.sampling.sampler import NeedsGraph, RunLedger
 from roamcheck.checker.hunts.sampling.search import with_discoveries
 from roamcheck.checker.support.halving import blocks

@@ -7,7 +7,7 @@ import pytest
 
 import roamcheck
 from roamcheck import Link, ModelError, variant
-from roamcheck.checker.papers.hunts.monitor import Monitor
+from roamcheck.checker.papers.families.monitor import Monitor
 from roamcheck.checker.papers.variants.set_orders import in_order
 from roamcheck.checker.papers.variants.supervision import storable
 from roamcheck.model.papers.own_properties import arguments_of, touching

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import roamcheck
-from roamcheck.checker.papers.hunts.hunt import DEFAULT_LOSSES
-from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.papers.families.hunt import DEFAULT_LOSSES
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.scenario_files import parse_stored
 from roamcheck.checker.recordings import load_for_logs
 from support.commands import roamcheck as run

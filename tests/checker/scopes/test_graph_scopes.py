@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from roamcheck import ALL, Network, Program, check, hunt, replay, search
+from roamcheck.checker.hunts import ladder
+from roamcheck.checker.hunts.networks import hunt_scopes
 from roamcheck.checker.hunts.networks.runs import Shortfall
-from roamcheck.checker.scopes import ladder
-from roamcheck.checker.scopes.networks import hunt_scopes
 from roamcheck.checker.scopes.networks.groups import Grouping, content, every_graph
 from roamcheck.checker.scopes.networks.system import load_graph_scopes
 from roamcheck.nodes.errors import ModelError, UsageError

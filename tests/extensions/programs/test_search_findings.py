@@ -6,7 +6,7 @@ import pytest
 
 from roamcheck import Network, Program, replay, search
 from roamcheck.checker.core.results import recorded
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
+from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.sampling.sampler import Sampler
 from roamcheck.model.classes.calls import TapedCall
 from roamcheck.nodes.errors import ModelError

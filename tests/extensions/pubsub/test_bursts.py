@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from roamcheck import hunt, pubsub
-from roamcheck.checker.hunts.bursts import is_bursty
+from roamcheck.checker.families.bursts import is_bursty
 from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.sweeps.stores.storage import LocalStore

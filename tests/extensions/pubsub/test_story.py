@@ -10,7 +10,7 @@ from roamcheck.app.pages.sweeps.topology import topology_strip
 from roamcheck.checker.counterexamples.clues import fates
 from roamcheck.checker.counterexamples.clues.investigation import Subject
 from roamcheck.checker.counterexamples.presenter.export import format_step, mermaid
-from roamcheck.checker.hunts.networks.findings import moves_of
+from roamcheck.checker.families.networks.findings import moves_of
 from roamcheck.pubsub.story import EventInvestigation, story
 from support.commands import roamcheck as run
 from support.endings import closing

@@ -14,13 +14,13 @@ from random import Random
 from statistics import fmean
 from typing import Any
 
+from roamcheck.checker.families.networks.settings import NetworkHunt
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.execution.watching import NeedsGuards
 from roamcheck.checker.hunts.networks.runs import MAX_STEPS, ON_REST
 from roamcheck.checker.hunts.networks.scheduler.rounds import Rounds
-from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.layout import LANE
 from roamcheck.model.rubric import Call, Workload, rubric_of

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from roamcheck.checker.core.live.sparse_slots import SparseState
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.families.findings import Failure
 from roamcheck.checker.hunts.networks.runs import Ending
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.interface import PropertyKind

@@ -13,7 +13,7 @@ from typing import Any
 
 from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
 from roamcheck.checker.core.live.sparse_slots import SparseState
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.families.findings import Failure
 from roamcheck.model.compiler.predicates.lazy_net import LazyNet
 from roamcheck.model.compiler.predicates.projections import PropertyReads
 from roamcheck.model.compiler.predicates.properties import (

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from roamcheck.checker.core.live.sparse_slots import SparseState
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.families.findings import Failure
 
 from .properties import Part
 from .temporal import Obligations

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 
 from roamcheck.checker.core.live.sparse import SparseLayout
 from roamcheck.checker.core.live.sparse_slots import SparseState
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.families.findings import Failure
 from roamcheck.checker.hunts.networks.runs import INCOMPLETE
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RebuildModel

@@ -15,7 +15,7 @@ from collections.abc import Hashable
 from dataclasses import replace
 from math import inf
 
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.families.findings import Failure
 from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
 from roamcheck.checker.hunts.networks.pauses import RECOVERY_FACTOR
 from roamcheck.checker.hunts.networks.runs import INCOMPLETE, Ending, GraphStep

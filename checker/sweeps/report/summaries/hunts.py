@@ -17,11 +17,11 @@ from typing import cast
 import pyarrow as pa
 
 from roamcheck.checker.counterexamples.traces.news import grouped
-from roamcheck.checker.hunts.networks.settings import link_list
+from roamcheck.checker.families.networks.settings import link_list
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.coverage.line_coverage import printed_lines
-from roamcheck.checker.papers.hunts.blame import BLAMES
-from roamcheck.checker.papers.hunts.confirmation import BaseOutcome, base_outcome
+from roamcheck.checker.papers.families.blame import BLAMES
+from roamcheck.checker.papers.families.confirmation import BaseOutcome, base_outcome
 from roamcheck.checker.papers.hunts.costs import summarize_costs
 from roamcheck.checker.papers.hunts.pairs import Pair
 from roamcheck.checker.papers.presenter.scenario import describe_scenario

@@ -12,7 +12,7 @@ from itertools import product
 from operator import itemgetter
 
 from roamcheck.checker.core.results.result import display_status
-from roamcheck.checker.papers.hunts.blame import BLAMES
+from roamcheck.checker.papers.families.blame import BLAMES
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
 from roamcheck.checker.sweeps.plans.gating import GateFacts
 from roamcheck.checker.sweeps.plans.scopes import file_stem, finding_files, record_of

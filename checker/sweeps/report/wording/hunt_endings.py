@@ -9,10 +9,10 @@ from collections.abc import Iterator, Sequence
 from itertools import chain, zip_longest
 
 from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
-from roamcheck.checker.hunts.cause_wording import cause_sentence
-from roamcheck.checker.hunts.long_bursts import Threshold
+from roamcheck.checker.families.cause_wording import cause_sentence
+from roamcheck.checker.families.long_bursts import Threshold
 from roamcheck.checker.hunts.totals import HuntTotals
-from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs
+from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.presenter.labels import changes_sentence
 from roamcheck.checker.support.facts import Fact, as_fact, detail
 from roamcheck.checker.support.text import plural

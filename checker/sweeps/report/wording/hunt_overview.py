@@ -14,13 +14,13 @@ from typing import NamedTuple
 from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
 from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.counterexamples.wording.display import display_heading
-from roamcheck.checker.hunts.cause_wording import cause_sentence
-from roamcheck.checker.hunts.long_bursts import Threshold
-from roamcheck.checker.hunts.sizes import drawn_bounds, refused_note
+from roamcheck.checker.families.cause_wording import cause_sentence
+from roamcheck.checker.families.long_bursts import Threshold
+from roamcheck.checker.families.sizes import drawn_bounds, refused_note
 from roamcheck.checker.hunts.totals import Peaks, RunSize, untested_texts
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
+from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
-from roamcheck.checker.papers.hunts.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.presenter.labels import changes_sentence
 from roamcheck.checker.support.facts import listing
 from roamcheck.checker.support.text import plural, shell_command

@@ -22,7 +22,7 @@ from roamcheck.checker.core.audit.lockstep import Disagrees, Position
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.engines.memoized.memo_tables import Row
-from roamcheck.checker.hunts.sampling.lazy_graph import HandlerRaised, LazyGraph
+from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph
 from roamcheck.checker.hunts.sampling.sampler import SampledRun
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.options import NUMBERED_STEPS

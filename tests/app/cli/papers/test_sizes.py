@@ -5,7 +5,7 @@ import re
 import pytest
 
 from roamcheck import check, search
-from roamcheck.checker.papers.hunts import hunt
+from roamcheck.checker.papers.families import hunt
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 

@@ -13,8 +13,8 @@ from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.results.replay import Execution, build_trace, has_real_times
 from roamcheck.checker.counterexamples.presenter import export
 from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
-from roamcheck.checker.hunts.sampling.shrinking import shrink
+from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.shrinking import shrink
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.verdicts.verdict import Counterexample
 from roamcheck.model.compiler.faults.ticks import Scale

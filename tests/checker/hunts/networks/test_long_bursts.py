@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from roamcheck import hunt
-from roamcheck.checker.hunts.long_bursts import LENGTH, SEEDS, Repeats, Threshold, find_threshold
+from roamcheck.checker.families.long_bursts import LENGTH, SEEDS, Repeats, Threshold, find_threshold
 from roamcheck.checker.hunts.networks.graph_hunter import GraphHunter
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from support import large_limits as models

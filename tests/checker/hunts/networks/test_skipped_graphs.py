@@ -6,7 +6,7 @@ from ipaddress import ip_address
 import pytest
 
 from roamcheck import Network, Node, check, hunt
-from roamcheck.checker.hunts.sizes import node_counts
+from roamcheck.checker.families.sizes import node_counts
 from support import commands
 
 RUNS = {"nodes": "2-4", "examples": 12, "strategy": "swarm"}

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from roamcheck import Inject, Network, Node, Program, search
-from roamcheck.checker.hunts.sampling.shrinking import _Shrinker
+from roamcheck.checker.executions.shrinking import _Shrinker
 from roamcheck.checker.support import winding_up
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command

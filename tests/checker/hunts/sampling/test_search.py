@@ -23,15 +23,15 @@ from roamcheck.app.cli.commands.hunt import progress_text
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.engines import reference
+from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.shrinking import shrink
 from roamcheck.checker.hunts.sampling import hypothesis_guide, mixes, random_walks
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.sampling.sampler import (
     SampledRun,
     Sampler,
     SamplingProgress,
     StopSampling,
 )
-from roamcheck.checker.hunts.sampling.shrinking import shrink
 from roamcheck.checker.hunts.sampling.weights import constant
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.scenario_files import load_scenario
@@ -267,7 +267,7 @@ def test_sampling_respects_its_limits_on_runs_steps_and_time(strategy: str) -> N
 
 def test_clearing_the_state_cache_does_not_change_results(monkeypatch: pytest.MonkeyPatch) -> None:
     unlimited = sample(two_phase(), "random")
-    monkeypatch.setattr("roamcheck.checker.hunts.sampling.lazy_graph.MAX_CACHED_STATES", 5)
+    monkeypatch.setattr("roamcheck.checker.executions.lazy_graph.MAX_CACHED_STATES", 5)
     small = sample(two_phase(), "random")
     assert len(small.graph.nodes) < len(unlimited.graph.nodes)
     assert (small.counterexamples, small.steps) == (unlimited.counterexamples, unlimited.steps)

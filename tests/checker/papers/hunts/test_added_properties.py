@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck import hunt, variant
-from roamcheck.checker.papers.hunts.causes import TRIGGERS
+from roamcheck.checker.papers.families.causes import TRIGGERS
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 from roamcheck.spec.state import Broker
 from support.commands import roamcheck as command

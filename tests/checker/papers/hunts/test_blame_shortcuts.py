@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.papers.hunts import blame
+from roamcheck.checker.papers.families import blame
+from roamcheck.checker.papers.families.shrinking import schedule_of
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.shrinking import schedule_of
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.papers.variants import journal
 from roamcheck.spec.algorithms import alg2_replay
 from roamcheck.spec.rules import Reaction

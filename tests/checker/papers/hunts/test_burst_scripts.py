@@ -6,7 +6,9 @@ from random import Random
 
 import pytest
 
-from roamcheck.checker.hunts.bursts import Limit
+from roamcheck.checker.families.bursts import Limit
+from roamcheck.checker.papers.families.hunt import make_hunt
+from roamcheck.checker.papers.families.runs import Placement, Setup
 from roamcheck.checker.papers.hunts import bursts
 from roamcheck.checker.papers.hunts.bursts import (
     CROWD,
@@ -17,10 +19,8 @@ from roamcheck.checker.papers.hunts.bursts import (
     first_burst,
     patterns_of,
 )
-from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.mixes import UNIFORM
-from roamcheck.checker.papers.hunts.runs import Placement, Setup
 
 CHAIN = {"b1": None, "b2": "b1", "b3": "b2"}
 ENDING = "detach attach publish"  # of every burst

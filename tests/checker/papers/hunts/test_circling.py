@@ -3,10 +3,10 @@
 import pytest
 
 from roamcheck.checker.delivery import KINDS, Workload
+from roamcheck.checker.papers.families.hunt import make_hunt
 from roamcheck.checker.papers.hunts import delivery
 from roamcheck.checker.papers.hunts.circling import CircleWatch, without_lines
 from roamcheck.checker.papers.hunts.delivery import CONVERGED, LossyRun, universe_of
-from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 
 WORKLOAD = Workload(range(5, 6), range(1, 2), range(6, 7), range(4, 5), KINDS)

@@ -2,10 +2,10 @@
 
 import pytest
 
+from roamcheck.checker.papers.families.hunt import UNSAVED_PERIOD
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.drawing import ScenarioDriver
-from roamcheck.checker.papers.hunts.hunt import UNSAVED_PERIOD
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.system import load_hunt
 
 
 def runs_of(seeds, **options):

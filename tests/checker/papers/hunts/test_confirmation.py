@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck.checker.papers.hunts import confirmation
+from roamcheck.checker.papers.families import confirmation
 from roamcheck.checker.verdicts.verdict import Suspected
 from roamcheck.model.interface import PropertyKind, StepKind
 from support.toys import Edge, counter, digraph, never

@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import check, load, replay, search, variant
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.drawing import ScenarioDriver
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.spec.messages import LOST, Filters, Uns, UnsSince
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg2_events as events

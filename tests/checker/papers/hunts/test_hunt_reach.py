@@ -11,13 +11,13 @@ from random import Random
 
 import pytest
 
+from roamcheck.checker.papers.families.runs import BrokerRun, Placement, Setup, is_move
+from roamcheck.checker.papers.families.scenarios import config_of, model_steps, run_step
+from roamcheck.checker.papers.families.system import load_hunt
+from roamcheck.checker.papers.families.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.papers.hunts.drawing import ScenarioDriver
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.mixes import ACTIONS, mix_of
-from roamcheck.checker.papers.hunts.runs import BrokerRun, Placement, Setup, is_move
-from roamcheck.checker.papers.hunts.scenarios import config_of, model_steps, run_step
-from roamcheck.checker.papers.hunts.system import load_hunt
-from roamcheck.checker.papers.hunts.universe import FILTER_NAMES, FILTERS
 from roamcheck.model.interface import Disabled, StepKind, fire
 from roamcheck.spec.readings import REPAIRED
 from support.commands import roamcheck as command

@@ -10,11 +10,11 @@ import pytest
 
 from roamcheck import UsageError, check, load, replay, search
 from roamcheck.checker.hunts import search as hunting
-from roamcheck.checker.papers.hunts import findings
+from roamcheck.checker.papers.families import findings
+from roamcheck.checker.papers.families.runs import BrokerRun
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.runs import BrokerRun
 from roamcheck.checker.papers.hunts.search import HuntSearch
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.nodes.errors import ReplayMismatch
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command

@@ -6,11 +6,11 @@ from random import Random
 
 import pytest
 
-from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.families.hunt import make_hunt
+from roamcheck.checker.papers.families.runs import BrokerRun, Placement, Setup, is_move
+from roamcheck.checker.papers.families.scenarios import config_of, model_steps, run_step
+from roamcheck.checker.papers.families.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.runs import BrokerRun, Placement, Setup, is_move
-from roamcheck.checker.papers.hunts.scenarios import config_of, model_steps, run_step
-from roamcheck.checker.papers.hunts.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION

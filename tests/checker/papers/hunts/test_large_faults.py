@@ -3,7 +3,7 @@
 import pytest
 
 from roamcheck import variant
-from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.families.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.spec.algorithms import alg4_timestamped_clients as stamped
 from roamcheck.spec.messages import Turn

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from roamcheck import variant
-from roamcheck.checker.papers.hunts.hunt import LONG_PERIOD, WIDE_PERIOD
+from roamcheck.checker.papers.families.hunt import LONG_PERIOD, WIDE_PERIOD
+from roamcheck.checker.papers.families.runs import Placement, Setup
+from roamcheck.checker.papers.families.scenarios import config_of
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.runs import Placement, Setup
-from roamcheck.checker.papers.hunts.scenarios import config_of
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.spec.filters import matches
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg2_events as events

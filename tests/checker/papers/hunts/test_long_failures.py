@@ -7,11 +7,11 @@ import pytest
 
 from roamcheck import search
 from roamcheck.app.pages.export import write_page
-from roamcheck.checker.papers.hunts import shrinking
-from roamcheck.checker.papers.hunts.findings import ScenarioHunter
+from roamcheck.checker.papers.families import shrinking
+from roamcheck.checker.papers.families.findings import ScenarioHunter
+from roamcheck.checker.papers.families.runs import Placement, Setup
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.runs import Placement, Setup
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.support.halving import blocks
 from support.commands import roamcheck as command
 

@@ -3,8 +3,8 @@
 import pytest
 
 from roamcheck.checker.delivery import MAX_TRIES, Workload
+from roamcheck.checker.papers.families.hunt import make_hunt
 from roamcheck.checker.papers.hunts.delivery import CONVERGED, LossyRun, universe_of
-from roamcheck.checker.papers.hunts.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 
 ONE = range(1, 2)

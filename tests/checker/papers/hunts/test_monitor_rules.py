@@ -9,10 +9,10 @@ from functools import cache
 
 import pytest
 
-from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.families.hunt import make_hunt
+from roamcheck.checker.papers.families.monitor import AT_REST, Checks, Monitor
+from roamcheck.checker.papers.families.runs import Placement, Setup
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.monitor import AT_REST, Checks, Monitor
-from roamcheck.checker.papers.hunts.runs import Placement, Setup
 from roamcheck.spec.messages import Entry, Pub, Timestamp
 from roamcheck.spec.properties import PROPERTIES
 

@@ -7,11 +7,11 @@ from unittest.mock import patch
 
 import pytest
 
+from roamcheck.checker.papers.families.steps import InPlace
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts import cost_wording
 from roamcheck.checker.papers.hunts.costs import estimate, student_t, summarize_costs
 from roamcheck.checker.papers.hunts.pairs import Pair, Pairing
-from roamcheck.checker.papers.hunts.steps import InPlace
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.simulator.radio.frames import message_size
 from roamcheck.spec.messages import Frame, kind
 from support.commands import roamcheck

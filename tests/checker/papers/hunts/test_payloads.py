@@ -5,8 +5,8 @@ from dataclasses import dataclass
 import pytest
 
 from roamcheck import variant
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.pairs import Pairing
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.simulator.radio.frames import DEFAULT_PARAMETERS, message_size
 from roamcheck.spec.algorithms import alg2_replay
 from roamcheck.spec.algorithms.clients import ClientReaction

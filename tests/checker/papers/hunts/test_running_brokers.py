@@ -6,9 +6,9 @@ from functools import cache
 import pytest
 
 from roamcheck import variant
-from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.families.hunt import make_hunt
+from roamcheck.checker.papers.families.runs import Placement, Setup
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.runs import Placement, Setup
 
 SETUP = Setup({"b1": None, "b2": "b1"}, {"s1": Placement("b1", ("f1",))}, {"p1": "b2"})
 PUBLISH = ("publish", "p1", "e1")

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck.checker.papers.hunts import shrinking
+from roamcheck.checker.papers.families import shrinking
+from roamcheck.checker.papers.families.runs import Placement, Setup
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.runs import Placement, Setup
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.support.halving import BURST_COST, MIN_REPEATS, blocks
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck.checker.engines.normal_form import NormalForm
-from roamcheck.checker.papers.hunts.hunt import make_hunt
+from roamcheck.checker.papers.families.hunt import make_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.normal.form import READS_RECORDS, EventRules, Marks
 from roamcheck.spec.state import Publisher, Subscriber

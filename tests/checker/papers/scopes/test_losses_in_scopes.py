@@ -6,8 +6,8 @@ import pytest
 
 import roamcheck as api
 from roamcheck import variant
-from roamcheck.checker.papers.hunts.system import load_hunt
-from roamcheck.checker.papers.scopes.hunt_scopes import scopes_within
+from roamcheck.checker.papers.families.system import load_hunt
+from roamcheck.checker.papers.hunts.hunt_scopes import scopes_within
 from roamcheck.spec.algorithms import clients
 from support import commands
 

@@ -7,12 +7,12 @@ import pytest
 
 import roamcheck
 from roamcheck import UsageError, variant
-from roamcheck.checker.papers.hunts.system import load_hunt
+from roamcheck.checker.hunts import ladder
+from roamcheck.checker.papers.families.system import load_hunt
+from roamcheck.checker.papers.hunts import hunt_scopes
 from roamcheck.checker.papers.normal.form import Reduction
-from roamcheck.checker.papers.scopes import hunt_scopes
 from roamcheck.checker.papers.scopes.scopes import Sizes
 from roamcheck.checker.papers.scopes.search import Attempt
-from roamcheck.checker.scopes import ladder
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.messages import Ack, Filters, Timestamp
 from roamcheck.spec.repaired import frames, mftr_alg1_turns, mftr_alg3_filters, mftr_alg4_links

@@ -7,8 +7,9 @@ import pytest
 
 from roamcheck import prove
 from roamcheck.app.testing.fixture import Checker
-from roamcheck.checker.proofs.acyclic import proving, second_opinion
+from roamcheck.checker.proofs.acyclic import proving
 from roamcheck.checker.proofs.acyclic.answers import NOT_PROVED, PROVED, VIOLATED, Obstacle
+from roamcheck.checker.questions import second_opinion
 from support.commands import roamcheck as command
 from support.endings import closing
 

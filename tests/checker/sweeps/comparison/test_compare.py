@@ -9,8 +9,8 @@ import pyarrow.parquet as pq
 import pytest
 
 import roamcheck as api
+from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.lockstep import LockstepHunter
-from roamcheck.checker.papers.hunts.system import load_hunt
 from roamcheck.checker.support import forks
 from roamcheck.checker.sweeps.comparison import pairs, stages
 from roamcheck.checker.sweeps.jobs import Batch, Job

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.hunts.sampling import shrinking
+from roamcheck.checker.executions import shrinking
 from roamcheck.checker.sweeps.plans import networks, warm
 from roamcheck.checker.sweeps.plans.networks import plan_network
 from roamcheck.checker.sweeps.plans.rows import JobLimits

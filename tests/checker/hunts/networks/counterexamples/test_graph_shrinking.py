@@ -6,14 +6,14 @@ from types import SimpleNamespace
 import networkx as nx
 import pytest
 
+from roamcheck.checker.families.findings import Failure
+from roamcheck.checker.families.networks.settings import NetworkHunt
 from roamcheck.checker.graphs.adjacency import dead_ends, literal, node_names
 from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.edits import graph_size
-from roamcheck.checker.hunts.interface import Failure
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.counterexamples.shrinking import Shrinker
 from roamcheck.checker.hunts.networks.runs import FastRun, GraphStep
-from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.networks.slow_path import shrink_searched
 from roamcheck.nodes.violation import Violation
 

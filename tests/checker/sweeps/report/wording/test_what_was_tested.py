@@ -7,7 +7,7 @@ import pytest
 
 import roamcheck as api
 from roamcheck.checker.hunts.totals import HuntTotals, RunFacts
-from roamcheck.checker.papers.hunts.hunt import LONG_PERIOD, NO_LONG_RUN
+from roamcheck.checker.papers.families.hunt import LONG_PERIOD, NO_LONG_RUN
 from roamcheck.checker.papers.variants.starter import starter
 from roamcheck.checker.verdicts.unreached import MissedRange
 from support.commands import roamcheck

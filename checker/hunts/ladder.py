@@ -11,7 +11,7 @@ from collections.abc import Generator
 from time import monotonic
 from typing import Any
 
-from roamcheck.checker.hunts.search import SeedSearch
+from .search import SeedSearch
 
 # The random runs start first, since they find a shallow bug within seconds. Then the ladder gets
 # most of the time until it has used half of the limit, so that `--first` finds a deep bug early.

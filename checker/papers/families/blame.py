@@ -22,14 +22,14 @@ from math import inf
 from typing import Literal
 from weakref import WeakKeyDictionary
 
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.families.findings import Failure
+from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.variants.journal import Journal
 from roamcheck.checker.papers.variants.linking import LinkedVariant
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.papers.scenario import Scenario
 
 from .confirmation import BaseOutcome, base_outcome
-from .hunter import Hunter
 from .monitor import Checks
 from .network import RunningBrokers
 from .runs import BrokerRun, Setup

@@ -15,8 +15,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
-from roamcheck.checker.hunts.cause_wording import REMOVED_BY, WITHOUT_MOVES
-from roamcheck.checker.hunts.interface import Cause
+from roamcheck.checker.families.cause_wording import REMOVED_BY, WITHOUT_MOVES
+from roamcheck.checker.families.findings import Cause
 from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking

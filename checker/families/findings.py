@@ -18,6 +18,7 @@ from typing import Any, Generic, NamedTuple, Self, TypeVar
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.counterexamples.wording.display import display_name
+from roamcheck.checker.hunts.totals import RunFacts
 from roamcheck.checker.support.facts import Coverage, Fact
 from roamcheck.checker.support.text import plural, wrap_lines
 from roamcheck.checker.support.winding_up import confirming
@@ -28,7 +29,6 @@ from roamcheck.nodes.warning_codes import CodedWarning
 
 from .cause_wording import cause_sentence
 from .long_bursts import Threshold
-from .totals import RunFacts
 
 # How many failing seeds are shrunk for each `Failure.kind()`, lowest first. Others are only
 # counted.

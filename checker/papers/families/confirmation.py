@@ -16,9 +16,9 @@ from typing import Literal
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
-from roamcheck.checker.hunts.interface import Failure
+from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.families.findings import Failure
 from roamcheck.checker.hunts.sampling import sampler
-from roamcheck.checker.hunts.sampling.lazy_graph import LazyGraph
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.normal.cycles import cycle_keys
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION

@@ -16,10 +16,10 @@ from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.counterexamples.wording.display import display_name
+from roamcheck.checker.families.cause_wording import WITHOUT_MOVES
+from roamcheck.checker.families.findings import Cause, Failure, Finding, FindingFiles
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hooks import NetworkHooks
-from roamcheck.checker.hunts.cause_wording import WITHOUT_MOVES
-from roamcheck.checker.hunts.interface import Cause, Failure, Finding, FindingFiles
 from roamcheck.checker.support.facts import Coverage, Fact, detail
 from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.support.text import plural
@@ -28,7 +28,7 @@ from roamcheck.model.compiler.budget import AT_REST, RENEW
 from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RoamcheckError
 
-from .coverage.graph_use import built_links
+from .graph_use import built_links
 from .settings import GRAPH, NetworkHunt
 
 MOVE_LIMIT = "at_most"

@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Literal, NamedTuple
 
-from roamcheck.checker.hunts import bursts, long_bursts
-from roamcheck.checker.hunts.sizes import counted, ends, require_sizes
+from roamcheck.checker.families import bursts, long_bursts
+from roamcheck.checker.families.sizes import counted, ends, require_sizes
 from roamcheck.checker.papers.config import ScenarioConfig
 from roamcheck.checker.papers.enumeration.space import KINDS, protocol_move
 from roamcheck.checker.papers.loading import configure_scenario

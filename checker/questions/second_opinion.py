@@ -20,22 +20,21 @@ from roamcheck.checker.core.check import CheckSetup
 from roamcheck.checker.core.check_system import check_system
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.families.networks.findings import GraphFinding
+from roamcheck.checker.families.networks.graph_use import built_graph
+from roamcheck.checker.families.networks.settings import NetworkHunt
+from roamcheck.checker.families.sizes import counted
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.topology import Topology
-from roamcheck.checker.hunts.networks.coverage.graph_use import built_graph
-from roamcheck.checker.hunts.networks.findings import GraphFinding
 from roamcheck.checker.hunts.networks.graph_hunter import GraphRun
 from roamcheck.checker.hunts.networks.search import GraphSearch
-from roamcheck.checker.hunts.networks.settings import NetworkHunt
 from roamcheck.checker.hunts.networks.system import GraphSystem
-from roamcheck.checker.hunts.sizes import counted
+from roamcheck.checker.proofs.acyclic.answers import VIOLATED, Obstacle, Verdict
+from roamcheck.checker.proofs.acyclic.premises import acyclic_properties
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.nodes.errors import ModelError, UsageError
-
-from .answers import VIOLATED, Obstacle, Verdict
-from .premises import acyclic_properties
 
 # The limits of the searches. Together, the searches cost less than a small router's proof.
 CHECKED_STATES = 2_000

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.checker.core.results.result import PropertyResult
-from roamcheck.checker.hunts.interface import best_finding
-from roamcheck.checker.hunts.long_bursts import growth_note
-from roamcheck.checker.hunts.result import SeedResult
+from roamcheck.checker.families.findings import best_finding
+from roamcheck.checker.families.long_bursts import growth_note
+from roamcheck.checker.families.result import SeedResult
 from roamcheck.checker.hunts.totals import Peaks
 from roamcheck.checker.support.facts import Fact, coverage_line, labelled
 from roamcheck.checker.support.text import plural

@@ -12,20 +12,14 @@ from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.wording.display import display_heading, display_name
-from roamcheck.checker.support.facts import (
-    Fact,
-    as_coverage,
-    as_fact,
-    coverage_line,
-    detail,
-)
+from roamcheck.checker.hunts.totals import untested_texts
+from roamcheck.checker.support.facts import Fact, as_coverage, as_fact, coverage_line, detail
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.stats import Stats
 
-from .interface import F, FindingFiles, best_finding
+from .findings import F, FindingFiles, best_finding
 from .samples import Sample
-from .totals import untested_texts
 
 MAX_NAMED_SEEDS = 6  # the JSON has all
 

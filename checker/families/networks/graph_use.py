@@ -24,12 +24,13 @@ from roamcheck.checker.graphs.adjacency import Graph, literal
 from roamcheck.checker.graphs.roles import captured_parameters, named_nodes
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.checker.hooks import NetworkHooks
-from roamcheck.checker.hunts.networks.settings import GRAPH, NetworkHunt, link_list
 from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.support.text import plural
 from roamcheck.model.network import Network
 from roamcheck.nodes.errors import RoamcheckError, UsageError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+
+from .settings import GRAPH, NetworkHunt, link_list
 
 PROBED_SIZES = 8
 

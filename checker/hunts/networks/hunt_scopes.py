@@ -12,10 +12,13 @@ from dataclasses import fields, replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.hunts.networks.search import GraphResult, GraphSearch
-from roamcheck.checker.hunts.networks.system import GraphSystem
+from roamcheck.checker.hunts.ladder import Ladder
 from roamcheck.checker.hunts.totals import distinct
-from roamcheck.checker.scopes.ladder import Ladder
+from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
+from roamcheck.checker.scopes.networks.confirmation import GraphTrace
+from roamcheck.checker.scopes.networks.findings import finding_of
+from roamcheck.checker.scopes.networks.search import GraphScopeSearch
+from roamcheck.checker.scopes.networks.system import GraphScope
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.text import shell_command
@@ -25,11 +28,8 @@ from roamcheck.model.scoped import paces_itself
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .check import ResultOfGraphScopes
-from .confirmation import GraphTrace
-from .findings import finding_of
-from .search import GraphScopeSearch
-from .system import GraphScope
+from .search import GraphResult, GraphSearch
+from .system import GraphSystem
 
 # The scopes to check, as (nodes, concurrent moves), the cheapest first.
 LADDER = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))

@@ -12,17 +12,17 @@ from time import monotonic
 from typing import Any
 
 from roamcheck import native
-from roamcheck.checker.papers.hunts.findings import SeedFinding
-from roamcheck.checker.papers.hunts.hunt import Hunt
-from roamcheck.checker.papers.hunts.result import HuntResult
-from roamcheck.checker.papers.hunts.search import HuntSearch
-from roamcheck.checker.papers.hunts.system import HuntSystem
-from roamcheck.checker.scopes.ladder import Ladder
+from roamcheck.checker.hunts.ladder import Ladder
+from roamcheck.checker.papers.families.findings import SeedFinding
+from roamcheck.checker.papers.families.hunt import Hunt
+from roamcheck.checker.papers.families.result import HuntResult
+from roamcheck.checker.papers.families.system import HuntSystem
+from roamcheck.checker.papers.scopes.check import caveats
+from roamcheck.checker.papers.scopes.result import ResultOfScopes
+from roamcheck.checker.papers.scopes.scopes import Scope, Sizes, loses_messages
 from roamcheck.checker.support.options import EngineOptions
 
-from .check import caveats
-from .result import ResultOfScopes
-from .scopes import Scope, Sizes, loses_messages
+from .search import HuntSearch
 
 # The scopes, cheapest first, as timed on the repaired protocol. Consecutive scopes of one size
 # share their memoized results.
@@ -108,7 +108,9 @@ class BrokerLadder(Ladder):
     search: HuntSearch
 
     def __init__(self, search: HuntSearch, scopes: list[Scope]) -> None:
-        from .search import ScopeSearch  # imported late, as it needs the compiled extension
+        from roamcheck.checker.papers.scopes.search import (
+            ScopeSearch,  # imported late, as it needs the compiled extension
+        )
 
         super().__init__(search)
         self.scopes = scopes

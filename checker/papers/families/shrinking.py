@@ -19,6 +19,7 @@ from operator import indexOf
 from random import Random
 from typing import NamedTuple, TypeVar
 
+from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.support.halving import (
     BURST_COST,
     MIN_REPEATS,
@@ -30,7 +31,6 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.spec.messages import Frame
 
-from .hunter import Hunter
 from .network import RunningBrokers
 from .runs import BrokerRun, Placement, RunStep, Setup, is_move
 from .universe import PUBLISHERS

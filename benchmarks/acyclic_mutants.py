@@ -119,7 +119,7 @@ def draw(count: int, seed: int) -> list[Mutant]:
 
 def proof_of(target: str) -> str:
     # A second opinion would cover for a false proof, and our own hunt follows anyway.
-    proof = prove_model(target, is_examined=False)
+    proof = prove_model(target, second_opinion=None)
     return next(each.answer for each in proof.verdicts if each.name == "loop_free")
 
 

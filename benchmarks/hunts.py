@@ -27,8 +27,9 @@ from harness import RESULTS, ROOT, conditions, round_count, save_results
 
 from roamcheck import check, load
 from roamcheck.checker.core.system import System, Uses
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.hunts.sampling.live_runs import Memory, live_runs, sampling_of
-from roamcheck.checker.hunts.sampling.sampler import SampledRun, Sampler, StopSampling
+from roamcheck.checker.hunts.sampling.sampler import Sampler, StopSampling
 from roamcheck.checker.hunts.sampling.search import import_hypothesis_guide, run_strategy
 from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.model.interface import Model

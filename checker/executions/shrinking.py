@@ -11,7 +11,6 @@ from contextlib import suppress
 from itertools import combinations
 from random import Random
 
-from roamcheck.checker.hunts.sampling.sampler import EXCEPTION, SampledRun
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.verdict import Counterexample
@@ -19,6 +18,7 @@ from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RebuildModel
 
 from .lazy_graph import HandlerRaised, LazyGraph, StateNode
+from .paths import EXCEPTION, SampledRun
 
 STEP_BUDGET = 200_000  # candidate steps executed per counterexample
 RANDOM_EDIT_BUDGET = 100_000  # steps executed for random edits, once STEP_BUDGET is spent

@@ -1,15 +1,13 @@
-"""Define the interface between a hunt and the protocol that it tests.
+"""Define a run's failures, and the findings that are made of them.
 
-Hunts of the papers' protocols and of users' networks both implement `SeedHunter`. Searches, Spark
-jobs and reports use only this interface. A hunter *runs* a seed, *shrinks* a failing run, and
-*confirms* the failure by replaying it on the compiled model. The result is a `Finding`, with a
-trace.
+An `Examiner` *shrinks* a failing run, and *confirms* the failure by replaying it on the compiled
+model. The result is a `Finding`, with a trace.
 """
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -18,21 +16,14 @@ from typing import Any, Generic, NamedTuple, Self, TypeVar
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.counterexamples.wording.display import display_name
-from roamcheck.checker.hunts.totals import RunFacts
 from roamcheck.checker.support.facts import Coverage, Fact
 from roamcheck.checker.support.text import plural, wrap_lines
 from roamcheck.checker.support.winding_up import confirming
-from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
-from roamcheck.nodes.warning_codes import CodedWarning
 
 from .cause_wording import cause_sentence
 from .long_bursts import Threshold
-
-# How many failing seeds are shrunk for each `Failure.kind()`, lowest first. Others are only
-# counted.
-SHRUNK_PER_KIND = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,15 +195,9 @@ R = TypeVar("R", bound=HuntRun)
 F = TypeVar("F", bound=Finding)
 
 
-class SiftedRun(NamedTuple, Generic[R]):
-    run: R  # without the failures that `--regressions` sets aside
-    is_cut_short: bool  # whether any failure, even one set aside, ended the run
+class Examiner(ABC, Generic[R, F]):
+    """Turns failing runs into findings, whoever has chosen their steps."""
 
-
-class SeedHunter(ABC, Generic[R, F]):
-    """Runs, shrinks and confirms seeds. A seed's result is the same in any process and order."""
-
-    shrunk_per_kind = SHRUNK_PER_KIND
     # Whether shrinking may turn a run with a proven cycle into a run that is merely suspected.
     may_lose_cycle = True
 
@@ -220,12 +205,8 @@ class SeedHunter(ABC, Generic[R, F]):
     def guarded(self) -> AbstractContextManager[None]:
         """Return a context that raises ModelError if user code does harm, hangs, or is not pure.
 
-        `run`, `shrink`, `confirm` and `examine` must be called within it.
+        Every method that makes, shrinks or confirms a run must be called within it.
         """
-
-    @abstractmethod
-    def run(self, seed: int) -> R:
-        """Return a seed's run. It ends at the first violation, or once the network has settled."""
 
     @abstractmethod
     def shrink(self, run: R) -> R:
@@ -238,30 +219,6 @@ class SeedHunter(ABC, Generic[R, F]):
     @abstractmethod
     def size(self, run: R) -> int:
         """Return the number of the run's brokers or nodes."""
-
-    @abstractmethod
-    def warnings(self) -> Sequence[CodedWarning]:
-        """Return the warnings so far from the checks that the user's code is pure."""
-
-    @abstractmethod
-    def guards(self) -> Iterable[Guards]:
-        """Return the `Guards` (purity checks on user code) that are kept from run to run."""
-
-    @abstractmethod
-    def facts(self, run: R) -> RunFacts:
-        """Return the properties that a run could not judge, and other grounds for warnings."""
-
-    def declares_harmless(self) -> bool:
-        """Return whether the model may have effects outside itself, such as on a file."""
-        return any(guards.shared.harmless for guards in self.guards())
-
-    def abridged(self, run: R) -> R:
-        """Return the run without data that the totals do not need. Its `length` may be lost."""
-        return run
-
-    def sifted_run(self, seed: int) -> SiftedRun[R]:
-        run = self.run(seed)
-        return SiftedRun(run, is_cut_short=bool(run.failures))
 
     @confirming()
     def examine(

@@ -1,4 +1,4 @@
-"""Hold and format the result of a hunt.
+"""Hold and format the result of a hunt, or of a check of scopes.
 
 The result has a verdict for each property, counts of the runs, and findings.
 """
@@ -12,11 +12,9 @@ from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.wording.display import display_heading, display_name
-from roamcheck.checker.hunts.totals import untested_texts
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact, coverage_line, detail
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Ending, Word
-from roamcheck.checker.verdicts.stats import Stats
 
 from .findings import F, FindingFiles, best_finding
 from .samples import Sample
@@ -30,25 +28,6 @@ def unexamined_text(seeds: Sequence[int]) -> str:
     more = ", …" if len(seeds) > MAX_NAMED_SEEDS else ""
     advice = f"to examine one, run it alone with --seed {seeds[0]} --seeds 1"
     return f"{named}{more} failed in a long burst, not examined; {advice}"
-
-
-@dataclass(frozen=True)
-class HuntStats(Stats):
-    """The counts of a hunt's runs and steps. Unlike an exhaustive search, it stores no states."""
-
-    def extent(self) -> str:
-        assert self.sampling is not None
-        runs = f"{plural(self.examples, 'run')} {self.sampling.method}"
-        steps = f"{plural(self.transitions, 'step')}, the longest run {self.depth:,}"
-        return f"{runs}, seed {self.sampling.seed}: {steps}"
-
-    def summary(self) -> list[str]:
-        """Return the summary lines, with the counts of runs and steps marked as a detail.
-
-        The heading already has the bounds of each run.
-        """
-        counts, *others = super().summary()
-        return [detail("searched", counts), *others]
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
@@ -176,3 +155,18 @@ class SeedResult(Result, Generic[F]):
 
     def blame_lines(self) -> list[str]:
         return []
+
+
+def untested_texts(judged: Mapping[str, int], runs: int, cut_short: int) -> Iterator[str]:
+    """Say which properties some runs could not test, apart from the runs that a failure ended.
+
+    `judged` counts the runs that could have violated each property. The text counts the others,
+    since "delivered in 29 of 40 runs" would read as 11 losses.
+    """
+    by_count: dict[int, list[str]] = {}
+    for name, count in judged.items():
+        if 0 < count < runs - cut_short:
+            by_count.setdefault(count, []).append(name)
+    for count, names in by_count.items():
+        subject = f"the {'properties' if names[1:] else 'property'} {', '.join(names)}"
+        yield f"{runs - count:,} of {runs:,} runs could not test {subject}"

@@ -1,8 +1,10 @@
-"""Validate and format the range of network sizes for random test runs, such as "2–32 nodes"."""
+"""Validate and word the sizes of a family's networks and runs, such as "2–32 nodes"."""
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from roamcheck.checker.support.facts import Coverage
+from roamcheck.checker.support.text import plural
 from roamcheck.nodes.errors import UsageError
 
 MAX_SPANS = 5  # the most ranges, such as "5–7", that fit into a heading
@@ -47,3 +49,24 @@ def drawn_bounds(sizes: Sequence[int], max_steps: int | None) -> str:
 
 def refused_note(graphs: str = "some graphs") -> str:
     return f"skipped {graphs} that the function refuses"
+
+
+class Peaks(NamedTuple):
+    """The largest sizes that a pub/sub protocol's data has reached, in one run or in several.
+
+    These differ from run to run, so a sweep stores them in columns of these names, not as facts.
+    """
+
+    longest_queue: int  # of one broker for one subscriber
+    highest_version: int  # a subscriber's sequence number; 0 if the protocol has none
+    filters: int  # that one subscriber had at once
+    events: int
+    moves: int
+
+    def describe(self) -> str:
+        # Leave out `moves`. It counts actions, so it can exceed the moves that the user asked for.
+        return (
+            f"queues up to {self.longest_queue:,}, versions up to {self.highest_version:,}, and at"
+            f" most {plural(self.filters, 'filter')} per subscriber and"
+            f" {plural(self.events, 'event')} in a run"
+        )

@@ -1,4 +1,4 @@
-"""Share a time limit between a hunt's random runs and the ladder of scopes.
+"""Share a time limit between a hunt's random runs and the *ladder*: ever larger scopes.
 
 Random runs find shallow bugs at any size, and exhaustive checks find deep bugs in small networks. A
 user cannot know which kind a protocol has, so a hunt that is limited only by time tries both.

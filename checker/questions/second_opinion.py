@@ -10,7 +10,7 @@ pass a model that an idle one fails.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import fields, replace
 from functools import partial
@@ -28,7 +28,7 @@ from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.topology import Topology
 from roamcheck.checker.hunts.networks.graph_hunter import GraphRun
 from roamcheck.checker.hunts.networks.search import GraphSearch
-from roamcheck.checker.hunts.networks.system import GraphSystem
+from roamcheck.checker.hunts.networks.system import GraphSystem, load_network_hunt
 from roamcheck.checker.proofs.acyclic.answers import VIOLATED, Obstacle, Verdict
 from roamcheck.checker.proofs.acyclic.premises import acyclic_properties
 from roamcheck.checker.support.options import EngineOptions
@@ -190,3 +190,13 @@ class SecondOpinion:
             verdict.exception = result
         if result.stats.interrupted:
             raise KeyboardInterrupt
+
+
+def second_opinion_on(
+    target: object, params: Mapping[str, object]
+) -> Callable[[Verdict, bool, NetworkHunt, Topology | None], None]:
+    """Return the `second_opinion` of `prove_model` for this model."""
+    load = partial(load_network_hunt, target, params=params)
+    return lambda verdict, passes, hunt, given: SecondOpinion(verdict, passes, hunt, load).run(
+        given
+    )

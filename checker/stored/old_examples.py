@@ -22,13 +22,14 @@ from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
 from hypothesis.errors import Unsatisfiable
 
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.hunts.sampling.hypothesis_calls import (
     draw_item,
     nestable_given,
     quiet_settings,
 )
 from roamcheck.checker.hunts.sampling.random_walks import weight_groups
-from roamcheck.checker.hunts.sampling.sampler import SampledRun, Sampler
+from roamcheck.checker.hunts.sampling.sampler import Sampler
 from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
 
 if TYPE_CHECKING:

@@ -13,11 +13,11 @@ from random import Random
 from typing import NamedTuple
 
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
+from roamcheck.checker.families.networks.system import hunt_of
 from roamcheck.checker.hunts.networks.counterexamples.translation import compiled_labels, labels_of
 from roamcheck.checker.hunts.networks.pauses import long_exchange
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
-from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.interface import Disabled, fire
 from roamcheck.programs.searches.hunting import ProgramHunt

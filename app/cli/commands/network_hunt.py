@@ -66,12 +66,12 @@ def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> lis
 
     An exhaustive check finds the rare orders of steps that random runs miss.
     """
-    from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
     from roamcheck.checker.scopes.networks.system import load_graph_scopes
+    from roamcheck.checker.scopes.verdict import ListsScopes
 
     if system.hunt.topology is not None or SMALL_SCOPE not in system.hunt.nodes:
         return []
-    if isinstance(result, ResultOfGraphScopes):  # the hunt has already checked small graphs
+    if isinstance(result, ListsScopes):  # the hunt has already checked small graphs
         return []
     try:  # a check refuses some models that a hunt takes, such as programs
         with output_hidden():

@@ -1,4 +1,4 @@
-"""Describe a shrunk failure of a user's network, for the report of a hunt.
+"""Describe a shrunk failure of a user's network, for the report of a hunt or a scope.
 
 A finding has its graph, its cause, and a `roamcheck check` command that searches that graph
 exhaustively for a shortest trace.
@@ -24,9 +24,11 @@ from roamcheck.checker.support.facts import Coverage, Fact, detail
 from roamcheck.checker.support.storage.filenames import safe_stem
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.support.windows import IS_WINDOWS
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.budget import AT_REST, RENEW
 from roamcheck.model.interface import StepKind
 from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.violation import Violation
 
 from .graph_use import built_links
 from .settings import GRAPH, NetworkHunt
@@ -149,3 +151,14 @@ def setting_options(hunt: NetworkHunt, params: Mapping[str, str], name: str) -> 
     for key, value in hunt.overrides.items():
         options += [f"--{key}", str(value)]
     return *options, "--property", name, "--first"
+
+
+def generalized(failure: Failure) -> Failure:
+    """Return the failure with its message reduced to the property's name or the exception's type.
+
+    A user's message names nodes and values, so no two failures would otherwise count as one kind.
+    The trace gets the full message when it is replayed.
+    """
+    name, conjunct = failure.kind()
+    kind = conjunct.partition(":")[0] if name == NO_EXCEPTION else name
+    return replace(failure, violation=Violation(kind))

@@ -8,17 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Generator
 from contextlib import suppress
-from dataclasses import fields, replace
+from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any
 
 from roamcheck.checker.hunts.ladder import Ladder
-from roamcheck.checker.hunts.totals import distinct
-from roamcheck.checker.scopes.networks.check import ResultOfGraphScopes
 from roamcheck.checker.scopes.networks.confirmation import GraphTrace
 from roamcheck.checker.scopes.networks.findings import finding_of
 from roamcheck.checker.scopes.networks.search import GraphScopeSearch
 from roamcheck.checker.scopes.networks.system import GraphScope
+from roamcheck.checker.scopes.verdict import ListsScopes
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.text import shell_command
@@ -26,7 +25,7 @@ from roamcheck.checker.support.time_limit import TimeLimit, TimeLimitReached
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.scoped import paces_itself
 from roamcheck.nodes.errors import ModelError, UsageError
-from roamcheck.nodes.warning_codes import Code, CodedWarning
+from roamcheck.nodes.warning_codes import Code, CodedWarning, distinct
 
 from .search import GraphResult, GraphSearch
 from .system import GraphSystem
@@ -34,6 +33,11 @@ from .system import GraphSystem
 # The scopes to check, as (nodes, concurrent moves), the cheapest first.
 LADDER = ((2, 1), (3, 1), (2, 2), (3, 2), (4, 1), (3, 3), (4, 2), (5, 1))
 MIN_SECONDS = 2.0  # with less time, a scope would do little but compile its model
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class GraphResultWithScopes(ListsScopes, GraphResult):
+    """The result of a hunt that has also searched scopes."""
 
 
 def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
@@ -60,7 +64,7 @@ def run_graph_hunt(system: GraphSystem, **options: Any) -> GraphResult:
     parts["notes"] = *result.notes, *ladder.notes
     parts["disagreements"] = *result.disagreements, *ladder.scope_search.disagreements
     searched = (each for each in ladder.scope_search.scopes if each.states)
-    return ResultOfGraphScopes(**parts, scopes=tuple(searched))
+    return GraphResultWithScopes(**parts, scopes=tuple(searched))
 
 
 class GraphLadder(Ladder):

@@ -24,7 +24,9 @@ from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle, 
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.executions.monitor import INVARIANTS
 from roamcheck.checker.families.findings import Failure, HuntRun
+from roamcheck.checker.families.networks.findings import generalized
 from roamcheck.checker.families.networks.settings import NetworkHunt, Refusal
+from roamcheck.checker.families.networks.system import system_for
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
 from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
@@ -40,9 +42,7 @@ from roamcheck.nodes.violation import Violation
 from roamcheck.nodes.warning_codes import CodedWarning
 
 from .counterexamples.shrinking import QUICKLY_COMPILED, SMALL
-from .monitors.judgement import generalized
 from .runs import Doubt, Exercise, FastRun
-from .system import system_for
 
 NODES_PER_SEARCH = 24  # divided by the graph's size, this gives the runs of one search
 SEARCHED_MOVES = 10  # with more moves, few steps are memoized, so a search makes fewer runs

@@ -14,10 +14,11 @@ from roamcheck.checker.core.live.networks import NetworkExecutor
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.model.interface import State
 
 from .known_steps import Taken
-from .sampler import SampledRun, Sampler
+from .sampler import Sampler
 
 
 def make_lockstep(

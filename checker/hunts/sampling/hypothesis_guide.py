@@ -23,11 +23,12 @@ from typing import TYPE_CHECKING, TypeVar
 from hypothesis import Phase, seed, target
 from hypothesis import strategies as st
 
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.stored.old_examples import retry_old_examples
 
 from .hypothesis_calls import draw_item, nestable_given, quiet_settings, without_cache_folder
 from .mixes import DIGIT_BITS, MIX_LENGTH, Planner, varied
-from .sampler import SampledRun, Sampler
+from .sampler import Sampler
 from .stored_runs import StoredRuns
 
 if TYPE_CHECKING:

@@ -28,6 +28,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.early import ViolationListener
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder, System
+from roamcheck.checker.executions.paths import EXCEPTION
 from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
 from roamcheck.checker.support.options import COMPARED_STATES, SamplingOptions
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
@@ -40,7 +41,7 @@ from roamcheck.nodes.runtime import Runtime
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
 from .mixes import Planner
-from .sampler import EXCEPTION, NeedsGraph, Sampler
+from .sampler import NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
 
 if TYPE_CHECKING:

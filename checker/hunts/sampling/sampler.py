@@ -1,27 +1,23 @@
 """Make random runs of a model within a budget, and turn what they find into verdicts.
 
-A `SampledRun` is one path through the state graph, with the properties checked along it.
 `RunLedger` counts the runs and keeps their counterexamples, and `Sampler` also executes them.
 Random runs can refute a property, but never prove it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from math import inf
 from random import Random
 from time import monotonic
 from typing import TypeVar
 
-from roamcheck.checker.counterexamples.traces.deadlines import late_violations, undisturbed_after
-from roamcheck.checker.counterexamples.traces.lassos import awaited_goals
-from roamcheck.checker.counterexamples.traces.violations import find_violations
-from roamcheck.checker.engines.liveness.properties import LIVENESS
-from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph, StateNode
+from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph
+from roamcheck.checker.executions.paths import EXCEPTION, SampledRun
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation
-from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
@@ -34,191 +30,11 @@ from roamcheck.checker.verdicts.verdict import (
     Violated,
 )
 from roamcheck.model.interface import Measure, Model, Property, PropertyKind
-from roamcheck.nodes.violation import Violation
 
 from .weights import Weigh, Weights, draw
 
-Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order
-EXCEPTION = -1  # the index of the built-in property no_exception
 T = TypeVar("T")
 PROGRESS_INTERVAL = 0.2  # seconds
-
-
-class SampledRun:
-    """A path through the state graph.
-
-    Safety properties are checked in every state, and liveness properties when a cycle closes or
-    their deadline has passed.
-    """
-
-    def __init__(
-        self, graph: LazyGraph, property_indices: Collection[int], initial: int = 0
-    ) -> None:
-        """Start at initial state number `initial`. Only the given properties are checked."""
-        self.graph = graph
-        self.property_indices = property_indices
-        self.initial = initial
-        self.steps: list[int] = []
-        self.nodes = [graph.initial(initial)]
-        # By property index: the violation in the last state, and the cycle start for a lasso.
-        self.violations: dict[int, tuple[Violation, int | None]] = {}
-        self.failing_step: int | None = None  # a step whose handler raises in the last state
-        self._first_visit: dict[StateNode, int] = {}  # position of each possible cycle start
-        properties = enumerate(graph.model.properties)
-        # (index, property) for the liveness properties among those to check.
-        self._liveness = [
-            (i, p) for i, p in properties if i in property_indices and p.kind in LIVENESS
-        ]
-        self._with_deadline = [(i, p) for i, p in self._liveness if p.deadline is not None]
-        self._awaited: dict[int, tuple[bool, ...]] = {}  # by index of a `leads_to` property
-        self._undisturbed = 0.0  # microseconds since the last move or fault, for deadlines
-        # A run whose initial state violates the state constraint takes no steps.
-        self._is_admitted = graph.is_within(self.node)
-        if self._is_admitted:
-            self._check_last_state()
-
-    @property
-    def node(self) -> StateNode:
-        """The last state of the run."""
-        return self.nodes[-1]
-
-    @property
-    def is_over(self) -> bool:
-        """Whether the run has violated a property or the state constraint."""
-        return bool(self.violations) or not self._is_admitted
-
-    def choices(self) -> Choices:
-        """Return all possible next steps; there are none after a violation or an exception."""
-        try:
-            return [] if self.is_over else self.graph.choices(self.node)
-        except HandlerRaised as raised:
-            self.record_exception(raised)
-            return []
-
-    def advance(self, weights: Weights, rng: Random, later_outcomes: dict[int, int]) -> bool:
-        """Take a random step, and return whether any was enabled.
-
-        Steps are drawn until one is enabled, and only the drawn steps are evaluated. The
-        probabilities are the same as if all steps had been evaluated first.
-
-        A handler call has one step for each outcome. The first outcome can always be drawn. A later
-        outcome can be drawn once this search has seen it enabled. Without that rule, a rebuild that
-        adds steps would change the run, and could lose a violation. `later_outcomes` maps each such
-        later step to its call's first step.
-        """
-        graph = self.graph
-        node = self.node
-        actions = graph.actions(node)
-        untried = [*actions, *(step for step, first in later_outcomes.items() if first in actions)]
-        while untried and not self.is_over:
-            step = draw(untried, weights, rng.random())
-            first = later_outcomes.get(step, step)
-            rows = {}
-            try:
-                for outcome, row in graph.outcomes(node, actions[first]):
-                    rows[outcome] = row
-            except HandlerRaised as raised:
-                self.record_exception(raised)
-            if new := [other for other in rows if other != first and other not in later_outcomes]:
-                later_outcomes.update(dict.fromkeys(new, first))
-                untried += new
-                step = draw([*rows], weights, rng.random())
-            if step in rows and not self.violations:
-                self.take(step, graph.node(rows[step]))
-                return True
-            untried.remove(step)
-        return False
-
-    def record_exception(self, raised: HandlerRaised) -> None:
-        if EXCEPTION in self.property_indices:
-            self.failing_step = raised.step
-            self.violations[EXCEPTION] = Violation(summarize(raised.cause)), None  # no cycle
-
-    def take(self, step: int, target: StateNode, is_checked: bool = True) -> None:
-        """Append a step. If `is_checked`, evaluate the properties in the new state."""
-        if self.graph.has_move_budget and not self.graph.fairness.is_internal[step]:
-            self._first_visit.clear()  # with a budget of moves, no cycle contains a move
-        if self._with_deadline:
-            model = self.graph.model
-            before = self.graph.state(self.node)
-            self._undisturbed = undisturbed_after(
-                model, self._undisturbed, model.steps[step], before
-            )
-        self.steps.append(step)
-        self.nodes.append(target)
-        if is_checked:
-            self._check_last_state()
-        else:
-            self._awaited.clear()  # the goals may have been met in this state
-
-    def follow(self, step: int) -> bool:
-        """Take the step if it is enabled, and return whether it was."""
-        try:
-            target = None if self.is_over else self.graph.target(self.node, step)
-        except HandlerRaised as raised:
-            self.record_exception(raised)
-            return False
-        if target is not None:
-            self.take(step, target)
-        return target is not None
-
-    def close_cycle(self, loop: int) -> None:
-        """Record the liveness properties that fail if `steps[loop:]` repeat forever.
-
-        This does not check that the run has returned to an earlier state. The caller must know that
-        the steps can repeat (`Model.can_repeat`).
-        """
-        for index, prop in self._liveness:
-            violations = find_violations(self.graph, prop, self.steps, self.nodes, loop)
-            if not isinstance(violations, str):
-                self.violations[index] = violations[0], loop
-
-    def counterexample(self, property_index: int) -> Counterexample:
-        """Return this run as a counterexample to a property that it violates."""
-        violation, loop = self.violations[property_index]
-        # A step that raises has no target state, so it is not yet in `steps`.
-        last = () if self.failing_step is None else (self.failing_step,)
-        return Counterexample(self.initial, (*self.steps, *last), loop, violation)
-
-    def _check_last_state(self) -> None:
-        """Record what the last state violates, alone or by closing a cycle."""
-        node = self.nodes[-1]
-        predecessor = self.nodes[-2] if self.steps else None
-        for property_index, violation in self.graph.violations(node, predecessor).items():
-            if property_index in self.property_indices:
-                self.violations[property_index] = violation, None
-        for index, prop in self._with_deadline:
-            if late := late_violations(self.graph, prop, self._undisturbed, node):
-                self.violations.setdefault(index, (late[0], None))
-        # Evaluate the awaited goals now, so that a run that is cut short reports their exceptions.
-        for index, prop in self._liveness:
-            if prop.kind is PropertyKind.LEADS_TO:
-                before = self._awaited.get(index, ())
-                self._awaited[index] = awaited_goals(self.graph, prop, node, before)
-        # Cycles are considered only once the budget of moves and faults is spent.
-        if not self._liveness or not node.is_budget_spent or self.violations:
-            return
-        first_visit = self._first_visit.setdefault(node, len(self.steps))
-        # The position at which the cycle starts, or None if this state is new.
-        loop = first_visit if first_visit < len(self.steps) else None
-        for index, prop in self._liveness:
-            # A `leads_to` can also fail without a cycle, if the run ends before its goal holds.
-            if loop is not None or prop.kind is PropertyKind.LEADS_TO:
-                # Try the longest cycle through this state, and the shortest.
-                for start in dict.fromkeys((loop, self._previous_visit(loop))):
-                    violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
-                    # `violations` is a list, or a string that says why there are none.
-                    if not isinstance(violations, str):
-                        self.violations.setdefault(index, (violations[0], start))
-
-    def _previous_visit(self, first: int | None) -> int | None:
-        """Return where the shortest cycle through the last state starts.
-
-        `first` is the position of the first visit to that state, or None if there is no cycle.
-        """
-        if first is None:
-            return None
-        return max(i for i in range(first, len(self.steps)) if self.nodes[i] is self.node)
 
 
 @dataclass(frozen=True, slots=True)
@@ -446,7 +262,7 @@ class Sampler(RunLedger):
         self.measures = measures
         self.examples = examples
         self.max_steps = max_steps
-        self.later_outcomes: dict[int, int] = {}  # see `SampledRun.advance`
+        self.later_outcomes: dict[int, int] = {}  # see `advance`
         self.graph_from = examples  # the run count at which runs moved to the graph
 
     @property
@@ -477,9 +293,44 @@ class Sampler(RunLedger):
             while len(run.steps) < end:
                 if len(run.steps) >= self.max_steps or run.is_over:
                     return run
-                if not run.advance(weights, rng, self.later_outcomes):
+                if not self.advance(run, weights, rng):
                     return run
         return run
+
+    def advance(self, run: SampledRun, weights: Weights, rng: Random) -> bool:
+        """Take a random step, and return whether any was enabled.
+
+        Steps are drawn until one is enabled, and only the drawn steps are evaluated. The
+        probabilities are the same as if all steps had been evaluated first.
+
+        A handler call has one step for each outcome. The first outcome can always be drawn. A later
+        outcome can be drawn once this search has seen it enabled. Without that rule, a rebuild that
+        adds steps would change the run, and could lose a violation. `later_outcomes` maps each such
+        later step to its call's first step.
+        """
+        graph = run.graph
+        later_outcomes = self.later_outcomes
+        node = run.node
+        actions = graph.actions(node)
+        untried = [*actions, *(step for step, first in later_outcomes.items() if first in actions)]
+        while untried and not run.is_over:
+            step = draw(untried, weights, rng.random())
+            first = later_outcomes.get(step, step)
+            rows = {}
+            try:
+                for outcome, row in graph.outcomes(node, actions[first]):
+                    rows[outcome] = row
+            except HandlerRaised as raised:
+                run.record_exception(raised)
+            if new := [other for other in rows if other != first and other not in later_outcomes]:
+                later_outcomes.update(dict.fromkeys(new, first))
+                untried += new
+                step = draw([*rows], weights, rng.random())
+            if step in rows and not run.violations:
+                run.take(step, graph.node(rows[step]))
+                return True
+            untried.remove(step)
+        return False
 
     def verdict(self, property_index: int, strategy: str) -> Verdict:
         """Return a property's verdict, which is never `Holds`. `strategy` is quoted in its text."""

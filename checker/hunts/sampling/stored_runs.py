@@ -12,9 +12,10 @@ from pathlib import Path
 
 from hypothesis.database import DirectoryBasedExampleDatabase
 
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.nodes.support.parsing import parse_json
 
-from .sampler import SampledRun, Sampler
+from .sampler import Sampler
 
 
 class StoredRuns:

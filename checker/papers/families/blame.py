@@ -23,13 +23,13 @@ from typing import Literal
 from weakref import WeakKeyDictionary
 
 from roamcheck.checker.families.findings import Failure
-from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.variants.journal import Journal
 from roamcheck.checker.papers.variants.linking import LinkedVariant
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.papers.scenario import Scenario
 
 from .confirmation import BaseOutcome, base_outcome
+from .launcher import Launcher
 from .monitor import Checks
 from .network import RunningBrokers
 from .runs import BrokerRun, Setup
@@ -61,9 +61,9 @@ EXCUSES = {
 
 @dataclass
 class BlamedRun:
-    """A cache of a `Hunter`'s latest failing run, and of how the base does in that run.
+    """A cache of a `Launcher`'s latest failing run, and of how the base does in that run.
 
-    It must not refer to the `Hunter`, or that weak key of `LAST_BLAMED` would never be freed.
+    It must not refer to the `Launcher`, or that weak key of `LAST_BLAMED` would never be freed.
     """
 
     run: BrokerRun
@@ -88,78 +88,78 @@ class BlamedRun:
         return frozenset([f.property for f in failures] if self.journal.matches_originals() else ())
 
 
-LAST_BLAMED: WeakKeyDictionary[Hunter, BlamedRun] = WeakKeyDictionary()
+LAST_BLAMED: WeakKeyDictionary[Launcher, BlamedRun] = WeakKeyDictionary()
 
 
 def recorded_run(
-    hunter: Hunter, draw: Callable[..., BrokerRun], waived: frozenset[str] = frozenset()
+    launcher: Launcher, draw: Callable[..., BrokerRun], waived: frozenset[str] = frozenset()
 ) -> BrokerRun:
     """Call `draw` and return its run. If the run fails, cache its schedule in `LAST_BLAMED`.
 
     Recording the schedule now saves repeating the run later, when the base must follow it.
     """
-    variant = journalled_variant(hunter)
+    variant = journalled_variant(launcher)
     networks: list[RecordingBrokers] = []  # `Hunter.run` may draw twice
 
     def start(setup: Setup, max_steps: int | None) -> RunningBrokers:
         if variant is not None:
             variant.journal = Journal()
-        networks.append(RecordingBrokers(hunter, setup, max_steps))
+        networks.append(RecordingBrokers(launcher, setup, max_steps))
         return networks[-1]
 
-    hunter.start_recording = start
+    launcher.start_recording = start
     try:
         run = draw(waived=waived)
         if run.failures:
             journal = None if variant is None else variant.journal
             schedule = cache(partial(networks[-1].schedule, run))
-            LAST_BLAMED[hunter] = BlamedRun(run, schedule, journal)
+            LAST_BLAMED[launcher] = BlamedRun(run, schedule, journal)
         return run
     finally:
-        hunter.start_recording = None
+        launcher.start_recording = None
         if variant is not None:
             variant.journal = None
 
 
-def journalled_variant(hunter: Hunter) -> LinkedVariant | None:
+def journalled_variant(launcher: Launcher) -> LinkedVariant | None:
     """Return the variant if a shortcut may apply to it, else None.
 
     The shortcut compares the results of the user's functions with the originals', instead of
     running the base. It is not enough if a function in `clients` is replaced, since a `Ledger` then
     decides which events a subscriber must receive.
     """
-    variant = hunter.hunt.config.variant
-    if variant is None or variant.is_open or hunter.hunt.mutant is not None:
+    variant = launcher.hunt.config.variant
+    if variant is None or variant.is_open or launcher.hunt.mutant is not None:
         return None
     if any(module == "clients" for module, _ in variant.replacements):
         return None
-    linked = hunter.layout.algorithms
+    linked = launcher.layout.algorithms
     return linked if isinstance(linked, LinkedVariant) else None
 
 
-def own_failures(hunter: Hunter, run: BrokerRun) -> tuple[Failure, ...]:
+def own_failures(launcher: Launcher, run: BrokerRun) -> tuple[Failure, ...]:
     """Return the run's failures that the base does not show when it follows the run's schedule."""
-    if not run.failures or not hunter.hunt.has_base:
+    if not run.failures or not launcher.hunt.has_base:
         return ()
-    return tuple(f for f in run.failures if run_outcome(hunter, run, f) != "fails")
+    return tuple(f for f in run.failures if run_outcome(launcher, run, f) != "fails")
 
 
-def run_outcome(hunter: Hunter, run: BrokerRun, failure: Failure) -> BaseOutcome:
+def run_outcome(launcher: Launcher, run: BrokerRun, failure: Failure) -> BaseOutcome:
     """Return whether the base shows the same failure when it follows the run's schedule.
 
     The answers for the latest run are cached, since several stages of a hunt ask the same question.
     """
-    blamed = LAST_BLAMED.get(hunter)
+    blamed = LAST_BLAMED.get(launcher)
     if blamed is None or schedule_source(blamed.run) != schedule_source(run):
-        schedule = schedule_of(hunter, run)
-        blamed = LAST_BLAMED[hunter] = BlamedRun(run, lambda: schedule)
-    is_checked = failure.property in hunter.base.checks.names
+        schedule = schedule_of(launcher, run)
+        blamed = LAST_BLAMED[launcher] = BlamedRun(run, lambda: schedule)
+    is_checked = failure.property in launcher.base.checks.names
     excuses = excuses_of(failure)
     if is_checked and not blamed.base_violations.isdisjoint(excuses):
         return "fails"
     question = is_checked, excuses
     if question not in blamed.outcomes:
-        blamed.outcomes[question] = schedule_outcome(hunter.base, failure, blamed.schedule())
+        blamed.outcomes[question] = schedule_outcome(launcher.base, failure, blamed.schedule())
     return blamed.outcomes[question]
 
 
@@ -174,7 +174,7 @@ def excuses_of(failure: Failure) -> tuple[str, ...]:
     return ("eventual-quiescence",) if failure.is_suspected else EXCUSES.get(name, (name,))
 
 
-def blame_keeper(hunter: Hunter, run: BrokerRun) -> Callable[[Schedule], bool]:
+def blame_keeper(launcher: Launcher, run: BrokerRun) -> Callable[[Schedule], bool]:
     """Return a test of whether a shrunk schedule still puts the blame on the variant.
 
     The test runs the base on the schedule. The base must survive, or have the same outcome as in
@@ -182,11 +182,11 @@ def blame_keeper(hunter: Hunter, run: BrokerRun) -> Callable[[Schedule], bool]:
     """
     failure = run.failure
     assert failure is not None
-    allowed = {"survives", run_outcome(hunter, run, failure)}
-    return lambda schedule: schedule_outcome(hunter.base, failure, schedule) in allowed
+    allowed = {"survives", run_outcome(launcher, run, failure)}
+    return lambda schedule: schedule_outcome(launcher.base, failure, schedule) in allowed
 
 
-def schedule_outcome(base: Hunter, failure: Failure, schedule: Schedule) -> BaseOutcome:
+def schedule_outcome(base: Launcher, failure: Failure, schedule: Schedule) -> BaseOutcome:
     """Run the base on the schedule, and return whether it "fails" like the variant or "survives".
 
     The outcome is "undecided" if the base raises an exception or never becomes quiescent.
@@ -207,7 +207,9 @@ def schedule_outcome(base: Hunter, failure: Failure, schedule: Schedule) -> Base
     return outcome
 
 
-def base_runs(base: Hunter, names: Collection[str], schedule: Schedule) -> Iterator[RunningBrokers]:
+def base_runs(
+    base: Launcher, names: Collection[str], schedule: Schedule
+) -> Iterator[RunningBrokers]:
     """Run the base on the schedule in one or more ways, and yield each final network.
 
     Only the properties in `names` are checked. The schedule may deliver a message that only the
@@ -295,7 +297,7 @@ def follow(
     return frozenset(stand_ins), is_matched
 
 
-def judge_base(hunter: Hunter, run: BrokerRun, scenario: Scenario) -> BaseOutcome:
+def judge_base(launcher: Launcher, run: BrokerRun, scenario: Scenario) -> BaseOutcome:
     """Return how the base does in `scenario`, which was made from the shrunk `run`.
 
     The result is "holds" if a search of all schedules finds no failure, and "lacks" if the base has
@@ -303,10 +305,10 @@ def judge_base(hunter: Hunter, run: BrokerRun, scenario: Scenario) -> BaseOutcom
     """
     assert run.failure is not None
     name = run.failure.property
-    is_shared = name == NO_EXCEPTION or name in hunter.base.checks.names
+    is_shared = name == NO_EXCEPTION or name in launcher.base.checks.names
     if not (run.has_long_burst and is_shared):  # a long burst is too large to search fully
         outcome = base_outcome(scenario, name)
         if outcome in ("holds", "lacks"):
             return outcome
     # Failures under other schedules do not excuse the variant, so use the run's schedule.
-    return run_outcome(hunter, run, run.failure)
+    return run_outcome(launcher, run, run.failure)

@@ -14,7 +14,7 @@ from roamcheck.checker.core.results.result import PropertyResult
 from roamcheck.checker.families.findings import best_finding
 from roamcheck.checker.families.long_bursts import growth_note
 from roamcheck.checker.families.result import SeedResult
-from roamcheck.checker.hunts.totals import Peaks
+from roamcheck.checker.families.sizes import Peaks
 from roamcheck.checker.support.facts import Fact, coverage_line, labelled
 from roamcheck.checker.support.text import plural
 from roamcheck.model.papers.scenario import to_toml

@@ -19,7 +19,6 @@ from operator import indexOf
 from random import Random
 from typing import NamedTuple, TypeVar
 
-from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.support.halving import (
     BURST_COST,
     MIN_REPEATS,
@@ -31,6 +30,7 @@ from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.spec.messages import Frame
 
+from .launcher import Launcher
 from .network import RunningBrokers
 from .runs import BrokerRun, Placement, RunStep, Setup, is_move
 from .universe import PUBLISHERS
@@ -111,13 +111,13 @@ class Attempt(NamedTuple):
 
 
 def shrink(
-    hunter: Hunter, run: BrokerRun, accepts: Callable[[Schedule], bool] = lambda schedule: True
+    launcher: Launcher, run: BrokerRun, accepts: Callable[[Schedule], bool] = lambda schedule: True
 ) -> tuple[BrokerRun, list[int]]:
     """Return a small run with the same failure, and the indices of its moves made at quiescence.
 
     A smaller schedule is adopted only if `accepts` returns True.
     """
-    shrinker = Shrinker(hunter, run, accepts)
+    shrinker = Shrinker(launcher, run, accepts)
     with shrinking():
         shrinker.minimize()
         shrinker.compact_names()
@@ -145,8 +145,8 @@ def message_label(message: object) -> tuple[str, ...]:
 class RecordingBrokers(RunningBrokers):
     """A network that records each step's message, so that `schedule` needs no second run."""
 
-    def __init__(self, hunter: Hunter, setup: Setup, max_steps: int | None = None) -> None:
-        super().__init__(hunter.rules, hunter.checks, setup, max_steps)
+    def __init__(self, launcher: Launcher, setup: Setup, max_steps: int | None = None) -> None:
+        super().__init__(launcher.rules, launcher.checks, setup, max_steps)
         # Before each step: its channel's contents, and whether the network was quiescent. Messages
         # are labelled later, since only a failing run needs labels.
         self.before: list[tuple[Sequence[object], bool]] = []
@@ -169,9 +169,9 @@ class RecordingBrokers(RunningBrokers):
         return Schedule(run.setup, steps[:kept], steps[kept:])
 
 
-def schedule_of(hunter: Hunter, run: BrokerRun) -> Schedule:
+def schedule_of(launcher: Launcher, run: BrokerRun) -> Schedule:
     """Return the run's schedule, by replaying the run to record its messages."""
-    network = RecordingBrokers(hunter, run.setup)
+    network = RecordingBrokers(launcher, run.setup)
     for step in run.steps:
         network.take(step)
     return network.schedule(run)
@@ -226,15 +226,17 @@ def follow_moves(network: RunningBrokers, schedule: Schedule, random: Random) ->
 class Shrinker:
     """Holds the smallest failing `run` so far, and its schedule `best`."""
 
-    def __init__(self, hunter: Hunter, run: BrokerRun, accepts: Callable[[Schedule], bool]) -> None:
+    def __init__(
+        self, launcher: Launcher, run: BrokerRun, accepts: Callable[[Schedule], bool]
+    ) -> None:
         assert run.failure is not None
-        self.hunter = hunter
+        self.launcher = launcher
         self.accepts = accepts
         self.kind = run.failure.kind()
         self.random = Random(0)
         self.random_schedules = 0
         self.run = run
-        self.best = schedule_of(hunter, run)
+        self.best = schedule_of(launcher, run)
         self.budget = STEP_BUDGET - len(self.best.steps)
         # A cache, since each phase of `minimize` first retries the previous phase's last
         # candidates.
@@ -265,7 +267,7 @@ class Shrinker:
 
     def has_burst(self) -> bool:
         """Return whether `best` tests a user's protocol with many equal moves or subscribers."""
-        if self.hunter.hunt.config.variant is None:
+        if self.launcher.hunt.config.variant is None:
             return False
         if len(self.best.setup.subscribers) >= MIN_REPEATS:
             return True
@@ -321,7 +323,7 @@ class Shrinker:
         return attempt
 
     def execute(self, schedule: Schedule, random: Random | None) -> Attempt:
-        network = RecordingBrokers(self.hunter, schedule.setup)
+        network = RecordingBrokers(self.launcher, schedule.setup)
         if random is None:
             follow_messages(network, schedule)
         else:
@@ -485,7 +487,7 @@ def simpler_clients(shrinker: Shrinker) -> Iterator[Schedule]:
 
 def milder_faults(shrinker: Shrinker) -> Iterator[Schedule]:
     """Replace a crash by the failure of one link, if the hunt has such moves."""
-    kinds = shrinker.hunter.hunt.kinds
+    kinds = shrinker.launcher.hunt.kinds
     schedule = shrinker.best
     for k in schedule.choices():
         action, b, _ = schedule.steps[k].step

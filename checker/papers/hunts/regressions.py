@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from roamcheck.checker.hunts.totals import Peaks
+from roamcheck.checker.families.sizes import Peaks
 from roamcheck.checker.papers.families.blame import own_failures, recorded_run, run_outcome
 from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION

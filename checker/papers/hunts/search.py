@@ -10,13 +10,14 @@ from typing import Any
 
 from roamcheck.checker.families.samples import Sample, Seen
 from roamcheck.checker.hunts.search import SeedSearch
-from roamcheck.checker.papers.families.findings import ScenarioHunter, SeedFinding
+from roamcheck.checker.papers.families.findings import SeedFinding
 from roamcheck.checker.papers.families.result import HuntResult, decisive
 from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.papers.families.system import HuntSystem, require_base, review_mutants
 from roamcheck.checker.verdicts.verdict import NotApplicable, Verdict
 
 from .hunter import Hunter
+from .scenario_hunter import ScenarioHunter
 
 
 class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):

@@ -18,7 +18,6 @@ from roamcheck.checker.core.unstated import Assumption
 from roamcheck.checker.families.networks.findings import GraphFinding
 from roamcheck.checker.families.networks.settings import NetworkHunt
 from roamcheck.checker.graphs.adjacency import Graph
-from roamcheck.checker.hunts.networks.search import GraphResult
 from roamcheck.checker.scopes.verdict import (
     STORED_NAME,
     ListsScopes,
@@ -49,7 +48,8 @@ UNEXERCISED = (
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
-class ResultOfGraphScopes(ListsScopes, GraphResult):
+class ResultOfGraphScopes(ListsScopes):
+    findings: tuple[GraphFinding, ...]
     scopes: tuple[GraphScopeResult, ...]
 
 

@@ -11,12 +11,12 @@ from roamcheck.checker.families.findings import Failure, FindingFiles
 from roamcheck.checker.families.networks.findings import (
     GraphFinding,
     cause_of,
+    generalized,
     moves_of,
     setting_options,
 )
 from roamcheck.checker.families.networks.graph_use import built_links
 from roamcheck.checker.families.networks.settings import GRAPH, NetworkHunt
-from roamcheck.checker.hunts.networks.monitors.judgement import generalized
 from roamcheck.checker.support.text import plural
 
 from .confirmation import GraphTrace

@@ -12,14 +12,14 @@ from typing import Any, NoReturn, cast
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.families.networks.graph_use import graph_warnings, ignores, param_warnings
 from roamcheck.checker.families.networks.settings import GRAPH, NetworkHunt, with_size
-from roamcheck.checker.families.sizes import counted
-from roamcheck.checker.graphs.adjacency import node_names
-from roamcheck.checker.hunts.networks.system import (
-    GraphSystem,
+from roamcheck.checker.families.networks.system import (
+    FamilySystem,
     common_name,
     hunt_of,
     require_properties,
 )
+from roamcheck.checker.families.sizes import counted
+from roamcheck.checker.graphs.adjacency import node_names
 from roamcheck.checker.scopes.verdict import DEFAULT_CONCURRENT_MOVES, STORED_NAME, require_overlap
 from roamcheck.checker.support.facts import coverage_line
 from roamcheck.checker.support.options import as_sizes, require_integer
@@ -78,7 +78,7 @@ class GraphScope:
 
 
 @record(frozen=True, repr=False, kw_only=True)
-class GraphScopesSystem(GraphSystem):
+class GraphScopesSystem(FamilySystem):
     """A model with the scopes to check. `network` is built on one of the largest graphs."""
 
     scopes: tuple[GraphScope, ...]

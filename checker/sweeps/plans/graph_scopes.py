@@ -14,7 +14,7 @@ from roamcheck import __version__
 from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import unchecked_lines
-from roamcheck.checker.hunts.networks.system import require_python_model
+from roamcheck.checker.families.networks.system import require_python_model
 from roamcheck.checker.loader import Target
 from roamcheck.checker.scopes.networks.check import check_graph_scopes
 from roamcheck.checker.scopes.networks.system import (

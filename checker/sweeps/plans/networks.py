@@ -113,8 +113,8 @@ class NetworkChecker(JobChecker):
             return row | exception_columns(error)
 
     def cost(self, job: Job, rubric: Rubric) -> Row | None:
+        from roamcheck.checker.families.networks.system import hunt_of
         from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
-        from roamcheck.checker.hunts.networks.system import hunt_of
 
         combination, world, index = job.payload
         target, context = self.models[index].target.unpack()

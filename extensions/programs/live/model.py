@@ -13,7 +13,8 @@ from typing import TypeVar
 
 from roamcheck.checker.core.live.observer import CYCLE_KINDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.hunts.sampling.sampler import EXCEPTION, RunLedger
+from roamcheck.checker.executions.paths import EXCEPTION
+from roamcheck.checker.hunts.sampling.sampler import RunLedger
 from roamcheck.model.interface import Property
 
 from .executor import SamplingExecutor

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from dataclasses import replace
 
 from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.families.findings import Failure
@@ -63,14 +62,3 @@ class Judgement:
                 self.reached.add(prop.name)
             else:
                 self.fail(flag)
-
-
-def generalized(failure: Failure) -> Failure:
-    """Return the failure with its message reduced to the property's name or the exception's type.
-
-    A user's message names nodes and values, so no two failures would otherwise count as one kind.
-    The trace gets the full message when it is replayed.
-    """
-    name, conjunct = failure.kind()
-    kind = conjunct.partition(":")[0] if name == NO_EXCEPTION else name
-    return replace(failure, violation=Violation(kind))

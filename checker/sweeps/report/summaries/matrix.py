@@ -14,7 +14,6 @@ from typing import Any
 
 import pyarrow as pa
 
-from roamcheck.checker.hunts.totals import distinct
 from roamcheck.checker.sweeps.plans.hunts.results import tally
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
 from roamcheck.checker.sweeps.schema import (
@@ -27,7 +26,7 @@ from roamcheck.checker.sweeps.schema import (
 from roamcheck.checker.sweeps.stores.parquet import table_rows
 from roamcheck.checker.sweeps.stores.store import MODELS, Store
 from roamcheck.checker.verdicts.gate import warnings_json
-from roamcheck.nodes.warning_codes import CodedWarning
+from roamcheck.nodes.warning_codes import CodedWarning, distinct
 
 COLUMNS = (
     *("number", "network", "place", "params", "world", "seed", "shrunk_seed", "nodes", "error"),

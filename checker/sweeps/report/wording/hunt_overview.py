@@ -16,8 +16,9 @@ from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.families.cause_wording import cause_sentence
 from roamcheck.checker.families.long_bursts import Threshold
-from roamcheck.checker.families.sizes import drawn_bounds, refused_note
-from roamcheck.checker.hunts.totals import Peaks, RunSize, untested_texts
+from roamcheck.checker.families.result import untested_texts
+from roamcheck.checker.families.sizes import Peaks, drawn_bounds, refused_note
+from roamcheck.checker.hunts.totals import RunSize
 from roamcheck.checker.papers.coverage.line_tags import describe, parse_citations
 from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence

@@ -22,9 +22,10 @@ from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.observer import STATE_KINDS
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.counterexamples.traces.lassos import has_unmet_premise
+from roamcheck.checker.executions.paths import EXCEPTION, SampledRun
 from roamcheck.checker.hunts.sampling.following import make_lockstep
 from roamcheck.checker.hunts.sampling.live_runs import Ending
-from roamcheck.checker.hunts.sampling.sampler import EXCEPTION, NeedsGraph, SampledRun
+from roamcheck.checker.hunts.sampling.sampler import NeedsGraph
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Suspected, Unconfirmed, Unknown

@@ -23,7 +23,7 @@ from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph
-from roamcheck.checker.hunts.sampling.sampler import SampledRun
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.options import NUMBERED_STEPS
 from roamcheck.model.classes.table import call_key

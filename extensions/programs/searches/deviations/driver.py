@@ -28,11 +28,11 @@ from roamcheck.checker.core.results.assembly import make_result
 from roamcheck.checker.core.results.early import Announcer, ViolationListener
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.core.system import System, Uses
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.hunts.sampling.live_runs import Ending, fails_to_start
 from roamcheck.checker.hunts.sampling.sampler import (
     NeedsGraph,
     RunLedger,
-    SampledRun,
     SamplingProgress,
     StopSampling,
 )

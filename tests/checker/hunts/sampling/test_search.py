@@ -24,14 +24,10 @@ from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.engines import reference
 from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.executions.shrinking import shrink
 from roamcheck.checker.hunts.sampling import hypothesis_guide, mixes, random_walks
-from roamcheck.checker.hunts.sampling.sampler import (
-    SampledRun,
-    Sampler,
-    SamplingProgress,
-    StopSampling,
-)
+from roamcheck.checker.hunts.sampling.sampler import Sampler, SamplingProgress, StopSampling
 from roamcheck.checker.hunts.sampling.weights import constant
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.scenario_files import load_scenario

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from roamcheck import search
-from roamcheck.checker.papers.families.findings import ScenarioHunter
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 
 LARGE = {"brokers": "2-32", "regressions": True}
 

@@ -14,6 +14,7 @@ from roamcheck.checker.papers.families import findings
 from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 from roamcheck.checker.papers.hunts.search import HuntSearch
 from roamcheck.nodes.errors import ReplayMismatch
 from support.commands import press_ctrl_c
@@ -195,7 +196,7 @@ def test_a_hunt_overwrites_no_edited_scenario():
 
 
 def test_most_failures_are_only_counted(monkeypatch):
-    monkeypatch.setattr(findings.ScenarioHunter, "shrunk_per_kind", 1)
+    monkeypatch.setattr(ScenarioHunter, "shrunk_per_kind", 1)
     result = search(brokers=3, examples=100, properties="no-routing-loop")
     assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
     collect_garbage()
@@ -254,14 +255,14 @@ def test_a_finding_is_saved_at_once_and_survives_ctrl_c(monkeypatch):
 @pytest.mark.parametrize(("interrupts", "status"), [(1, "violated"), (2, "unknown")])
 def test_an_interrupt_while_shrinking_keeps_the_failure(monkeypatch, interrupts, status):
     calls = count()
-    original = findings.ScenarioHunter.examine
+    original = ScenarioHunter.examine
 
     def examine(*arguments):
         if next(calls) < interrupts:
             raise KeyboardInterrupt
         return original(*arguments)
 
-    monkeypatch.setattr(findings.ScenarioHunter, "examine", examine)
+    monkeypatch.setattr(ScenarioHunter, "examine", examine)
     result = search(brokers=3, seed=1)
     [name] = result.failing_runs
     assert (result.exit_code, result[name].status) == (130, status)

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from roamcheck import search
-from roamcheck.checker.papers.families.findings import ScenarioHunter
 from roamcheck.checker.papers.families.hunt import LONG_MOVES, LONG_PERIOD
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 from support.commands import roamcheck as command
 
 VARIANTS = """

@@ -8,10 +8,10 @@ import pytest
 from roamcheck import search
 from roamcheck.app.pages.export import write_page
 from roamcheck.checker.papers.families import shrinking
-from roamcheck.checker.papers.families.findings import ScenarioHunter
 from roamcheck.checker.papers.families.runs import Placement, Setup
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 from roamcheck.checker.support.halving import blocks
 from support.commands import roamcheck as command
 

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from roamcheck.checker.families.long_bursts import Threshold
-from roamcheck.checker.papers.families.findings import ScenarioHunter
 from roamcheck.checker.papers.families.hunt import LONG_PATTERNS
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 from roamcheck.model.papers.encoding import Digester, digest
 from roamcheck.spec.messages import Pub
 from support.commands import roamcheck as command

@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import UsageError, native, search
 from roamcheck.app.testing.engines import RESULTS
-from roamcheck.checker.families.findings import SHRUNK_PER_KIND
+from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.papers.families import confirmation, findings
 from roamcheck.checker.sweeps.stores.parquet import read_rows
 from support.commands import roamcheck as command

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck.checker.papers.families.findings import ScenarioHunter
 from roamcheck.checker.papers.families.hunt import with_same_runs
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
+from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 from roamcheck.checker.sweeps.stores.parquet import read_rows
 from support.commands import roamcheck as command
 

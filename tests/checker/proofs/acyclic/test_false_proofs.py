@@ -99,7 +99,7 @@ def prove(tmp_path, monkeypatch):
     def prove(graph=None, peers=None, **parts):
         path = tmp_path / "tree.py"
         path.write_text(MODEL.format(**DEFAULTS | parts))
-        return prove_model(str(path), is_examined=False, graph=graph, peers=peers).verdicts[-1]
+        return prove_model(str(path), second_opinion=None, graph=graph, peers=peers).verdicts[-1]
 
     return prove
 

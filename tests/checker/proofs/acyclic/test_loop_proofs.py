@@ -8,11 +8,13 @@ from textwrap import indent
 import pytest
 
 from roamcheck import Network
+from roamcheck.checker.families.networks.system import hunt_of
 from roamcheck.checker.hunts.networks.search import GraphSearch
-from roamcheck.checker.hunts.networks.system import hunt_of, load_network_hunt
+from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.proofs.acyclic import induction, premises, proving, ranks
 from roamcheck.checker.proofs.acyclic.answers import BOUNDED, NOT_PROVED, PROVED, VIOLATED, Verdict
 from roamcheck.checker.proofs.acyclic.steps import Letter, Local
+from roamcheck.checker.questions.second_opinion import second_opinion_on
 from roamcheck.model.classes.live import LiveCall
 from roamcheck.nodes.handlers import HANDLERS
 from roamcheck.nodes.snapshot import unpack
@@ -399,7 +401,8 @@ def test_a_handler_that_may_raise_is_named(write):
 
 
 def test_a_loop_is_violated_only_with_a_run(write):
-    result = proving.prove_model(write(bug="hops < 5 and n == self.round"))
+    model = write(bug="hops < 5 and n == self.round")
+    result = proving.prove_model(model, second_opinion=second_opinion_on(model, {}))
     assert (result.verdicts[0].answer, result.exit_code) == (VIOLATED, 1)
     assert result.verdicts[0].hunt.finding("loop_free").outcome.failed
 
@@ -410,7 +413,9 @@ def test_ctrl_c_keeps_the_bound_that_was_reached(write, monkeypatch):
             raise KeyboardInterrupt
 
     monkeypatch.setattr(proving.Attempt, "tick", tick)
-    result = proving.prove_model(write(first="self.heard.add(sender)"), peers=3)
+    result = proving.prove_model(
+        write(first="self.heard.add(sender)"), peers=3, second_opinion=None
+    )
     assert (result.interrupted, result.verdicts[0].peers, result.exit_code) == (True, 2, 3)
 
 
@@ -455,5 +460,5 @@ def test_the_states_and_messages_of_a_hunt_satisfy_the_facts(write, monkeypatch,
 
 def test_a_graph_that_is_skipped_by_accident_gives_a_warning(write):
     model = write(setting="int('x') if len(graph) == 7 else 0")
-    proof = proving.prove_model(model, peers=1, is_examined=False)
+    proof = proving.prove_model(model, peers=1, second_opinion=None)
     assert [each.code for each in proof.warnings] == ["skipped-graph"]

@@ -10,7 +10,7 @@ import pytest
 import z3
 
 from roamcheck import ProofResult
-from roamcheck.checker.hunts.networks.system import hunt_of
+from roamcheck.checker.families.networks.system import hunt_of
 from roamcheck.checker.proofs.acyclic import premises, ranks, solver
 from roamcheck.checker.proofs.acyclic.answers import NOT_PROVED, PROVED, ModelProof, Verdict
 from roamcheck.checker.proofs.acyclic.induction import NOT_LOWER, RISES

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from roamcheck import pubsub
+from roamcheck.checker.families.networks.system import hunt_of
 from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
-from roamcheck.checker.hunts.networks.system import hunt_of
 from roamcheck.checker.sweeps.plans import networks
 from roamcheck.checker.sweeps.plans.several import titles_of
 from roamcheck.checker.sweeps.report.summaries.matrix import ConfigurationTotals

@@ -8,8 +8,8 @@ from itertools import islice
 import pytest
 
 from roamcheck import IN_RANGE, LinkDown, Network, Node, hunt, pubsub
+from roamcheck.checker.families.networks.system import hunt_of
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import FastHunter
-from roamcheck.checker.hunts.networks.system import hunt_of
 
 FIRST = "n00"
 EXAMPLES = 3_000  # a hunt stops at its first failure, so a margin for other seeds costs nothing

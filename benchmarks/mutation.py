@@ -61,12 +61,13 @@ TARGETS = {
         checker/sweeps/report/summaries/test_{gathered_verdicts,shares,swept_hunts,verdict}.py
         checker/sweeps/runners/test_many_seeds.py
     """,
-    "checker/papers/hunts/{monitor,network,confirmation,bursts,shrinking,delivery}.py": """
-        checker/papers/hunts/test_{hunt_findings,hunt_search,hunts_against_fire,monitor_rules}.py
+    "checker/papers/families/{monitor,network,confirmation,shrinking}.py"
+    " checker/papers/hunts/{bursts,delivery}.py": """
+        checker/papers/hunts/test_{hunt_findings,hunt_search,hunts_against_fire}.py
         checker/papers/hunts/test_{long_and_wide_runs,long_failures,paired_costs,payloads}.py
         checker/papers/hunts/test_{judged_properties,regressions,variant_bursts}.py
-        checker/papers/hunts/test_{burst_scripts,confirmation,lossy_runs,running_brokers}.py
-        checker/papers/hunts/test_shrunk_runs.py
+        checker/papers/hunts/test_{burst_scripts,lossy_runs}.py
+        checker/papers/families/test_{confirmation,monitor_rules,running_brokers,shrunk_runs}.py
         checker/sweeps/plans/test_delivery.py
     """,
     "checker/verdicts/{gate,verdict,vacuity}.py checker/core/results/assembly.py": """

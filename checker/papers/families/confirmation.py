@@ -17,8 +17,8 @@ from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
 from roamcheck.checker.counterexamples.traces.violations import find_violations
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.paths import EXCEPTION, SampledRun
 from roamcheck.checker.families.findings import Failure
-from roamcheck.checker.hunts.sampling import sampler
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.normal.cycles import cycle_keys
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
@@ -153,7 +153,7 @@ def explore(model: Model) -> Exploration:
     return exploration
 
 
-def continuations(model: Model, run: BrokerRun) -> Iterator[sampler.SampledRun]:
+def continuations(model: Model, run: BrokerRun) -> Iterator[SampledRun]:
     """Yield paths of `model` that follow the run where they can, and then take random steps.
 
     The first path follows the whole run, and the other paths follow it up to its last move. `model`
@@ -163,7 +163,7 @@ def continuations(model: Model, run: BrokerRun) -> Iterator[sampler.SampledRun]:
     random = Random(0)
     steps = [*model_steps(model, run.steps)]
     for length in (len(steps), *[calm_start(run)] * CONTINUATIONS):
-        path = sampler.SampledRun(graph, (PROPERTY, sampler.EXCEPTION))
+        path = SampledRun(graph, (PROPERTY, EXCEPTION))
         for step in steps[:length]:
             if model.steps[step].only_when_quiescent:
                 settle(path, random)
@@ -172,7 +172,7 @@ def continuations(model: Model, run: BrokerRun) -> Iterator[sampler.SampledRun]:
         yield path
 
 
-def settle(path: sampler.SampledRun, random: Random) -> None:
+def settle(path: SampledRun, random: Random) -> None:
     """Extend the path with random protocol steps, until none is enabled or MAX_CALM_STEPS is hit.
 
     Steps that fairness does not force, such as noticing a failed link, are taken last.

@@ -15,6 +15,7 @@ from random import Random
 from typing import Any, Literal, NamedTuple
 
 from roamcheck.checker.papers.families.hunt import Hunt
+from roamcheck.checker.papers.families.launcher import Launcher
 from roamcheck.checker.papers.families.network import RunningBrokers
 from roamcheck.checker.papers.families.runs import RunStep, Setup
 from roamcheck.checker.papers.families.steps import InPlace, Slots, StepRules
@@ -118,8 +119,8 @@ class Pairing:
         return traffic
 
 
-def metered(hunter: Hunter, setup: Setup) -> RunningBrokers:
-    return RunningBrokers(hunter.rules, hunter.checks, setup, hunter.hunt.max_steps, Metered)
+def metered(launcher: Launcher, setup: Setup) -> RunningBrokers:
+    return RunningBrokers(launcher.rules, launcher.checks, setup, launcher.hunt.max_steps, Metered)
 
 
 def repeat(moves: Sequence[RunStep], network: RunningBrokers) -> None:

@@ -6,11 +6,12 @@ import os
 import re
 import shlex
 from collections.abc import Iterable
-from contextlib import suppress
+from shutil import get_terminal_size
 from textwrap import wrap
 
 from roamcheck.nodes.masking import masked, secret_values, split_at_names
 
+GLUE = "\U0010fffd"  # a private character, one column wide, at which no line is wrapped
 ITEM = "  - "  # begins a line of a list
 # Control characters, line separators, bidirectional overrides, and what UTF-8 or XML cannot hold.
 CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
@@ -52,12 +53,7 @@ def truncate(text: str, limit: int) -> str:
 
 def text_width() -> int:
     """Return the variable COLUMNS, else the terminal's width, else 80, as for a pipe."""
-    # This copies `shutil.get_terminal_size`, since `shutil` imports three compression libraries.
-    if (columns := os.environ.get("COLUMNS", "").strip()).isdecimal() and int(columns):
-        return int(columns)
-    with suppress(OSError):
-        return os.get_terminal_size(1).columns or 80
-    return 80
+    return get_terminal_size().columns
 
 
 def without_lists(lines: Iterable[str]) -> list[str]:
@@ -84,20 +80,24 @@ def wrap_lines(lines: Iterable[str]) -> list[str]:
     return wrapped
 
 
+def unbroken(text: str) -> str:
+    """Return `text` with GLUE for the spaces of quoted commands, which a line break would end."""
+    return re.sub("`roamcheck [^`]*`", lambda command: command[0].replace(" ", GLUE), text)
+
+
 def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
     """Wrap `text` at spaces only, so names and paths stay whole. Continuations get `indent`."""
     text = masked(text)  # first, since a secret may contain spaces
     if len(text) <= width:
         return [text]
-    # A line break would end a quoted command, so its spaces are hidden from `wrap`.
     lines = wrap(
-        re.sub("`roamcheck [^`]*`", lambda command: command[0].replace(" ", "\0"), text),
+        unbroken(text),
         max(width, 1),
         subsequent_indent=indent,
         break_long_words=False,
         break_on_hyphens=False,
     )
-    return [line.replace("\0", " ") for line in lines] or [""]
+    return [line.replace(GLUE, " ") for line in lines] or [""]
 
 
 def shell_command(*words: object) -> str:

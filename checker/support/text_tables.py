@@ -1,15 +1,17 @@
-"""Lay out a table as plain text that fits a given width."""
+"""Lay out a table as text that fits a given width."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from itertools import zip_longest
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from .text import escape_controls, wrap_words
+from roamcheck.nodes.masking import masked
 
-MIN_PROSE_COLUMN = 32  # if the last column is narrower, its long cells get their own lines
+from .text import GLUE, escape_controls, unbroken, wrap_words
+
 GAP = 2
 INDENT = "    "
+MIN_PROSE = 20  # the least width to which prose is wrapped
+MAX_KEPT_WHOLE = 32  # a column of shorter cells is not wrapped, though its heading may be
 
 
 def format_table(
@@ -27,66 +29,48 @@ def format_table(
     """
     if not rows:
         return []
-    header, *body = table = [[*map(escape_controls, row)] for row in (columns, *rows)]
-    *widths, last_width = _column_widths(table, width)
-    remaining = width - sum(widths) - GAP * len(widths)
-    has_prose = max(widths[1:], default=0) >= MIN_PROSE_COLUMN
-    last_minimum = min(last_width, MIN_PROSE_COLUMN)
-    # Prose that would be squeezed below a readable width is laid out as fields instead.
-    as_fields = (has_prose and remaining < last_minimum) or (
-        last_width >= MIN_PROSE_COLUMN and remaining < len(header[-1])
-    )
+    # Slow to import, and most checks print no table.
+    from rich.cells import cell_len
+    from rich.console import Console
+    from rich.table import Table
+    from rich.text import Text
 
-    def format_row(row: Sequence[str]) -> list[str]:
-        """Return a row's lines. A last cell that is too long to fit goes below the others."""
-        *cells, last = row
-        is_short = len(last) <= remaining or last_width < MIN_PROSE_COLUMN
-        is_inline = is_short or remaining >= MIN_PROSE_COLUMN or row is header
-        last_block = wrap_words(last if is_inline else "", max(remaining, last_minimum))
-        blocks = [*map(wrap_words, cells, widths), last_block]
-        lines = [
-            "".join(
-                style(part) + " " * (size + GAP - len(part))
-                for part, size in zip(parts, [*widths, 0], strict=True)
-            ).rstrip()
-            for parts in zip_longest(*blocks, fillvalue="")
-        ]
-        return lines if is_inline else lines + wrap_words(INDENT + last, width, INDENT)
-
-    def format_fields(row: Sequence[str]) -> list[str]:
-        """Return the first cell as a title, then "column: cell" for each other non-empty cell."""
-        fields = zip(header[1:], row[1:], strict=True)
-        texts = (f"{INDENT}{name}: {cell}" for name, cell in fields if cell)
-        return [
-            row[0],
-            *(line for text in texts for line in wrap_words(text, width, INDENT + "  ")),
-        ]
-
-    lines = [] if as_fields else format_row(header)
-    for index, row in enumerate(body):
-        lines += format_fields(row) if as_fields else format_row(row)
-        if notes and index in notes:
-            lines.append(INDENT + escape_controls(notes[index]))
-    return lines
+    cells = [[unbroken(masked(escape_controls(cell))) for cell in row] for row in (columns, *rows)]
+    table = Table(box=None, padding=(0, GAP, 0, 0), pad_edge=False, header_style="")
+    least = -GAP
+    has_prose = False
+    for index, (title, *texts) in enumerate(zip(*cells, strict=True)):
+        longest = max(map(cell_len, texts))
+        is_whole = index == 0 or longest < MAX_KEPT_WHOLE  # the first column names the row
+        words = " ".join([title, *texts]).split()
+        minimum = max([longest if is_whole else MIN_PROSE, *map(cell_len, words)])
+        least += minimum + GAP
+        has_prose |= not is_whole
+        is_fixed = is_whole and cell_len(title) <= minimum
+        table.add_column(Text(title), min_width=minimum, no_wrap=is_fixed)
+    for row in cells[1:]:
+        table.add_row(*(Text.from_ansi(style(cell)) for cell in row))
+    console = Console(width=max(width, least), height=1, legacy_windows=False)
+    parts = console.render(table)
+    rendered = "".join(part.style.render(part.text) if part.style else part.text for part in parts)
+    lines = []
+    index = -2  # that of the current row; the heading's is -1
+    for line in [*rendered.replace(GLUE, " ").splitlines(), "end"]:
+        if not line.startswith(" "):  # a row begins, since its name is never wrapped
+            if notes and index in notes:
+                lines.append(INDENT + escape_controls(notes[index]))
+            index += 1
+        lines.append(line.rstrip())
+    if has_prose and not notes and max(cell_len(Text.from_ansi(x).plain) for x in lines) > width:
+        return [line for row in cells[1:] for line in as_fields(cells[0], row, width)]
+    return lines[:-1]
 
 
-def _column_widths(table: Sequence[Sequence[str]], width: int) -> list[int]:
-    """Narrow the widest columns until the table fits. Only headers and prose may wrap.
-
-    Returns each column's width. The first row of `table` is the header, and `width` is the limit
-    for a line. No column gets narrower than its longest word, so the table may still be too wide.
-    """
-    widths = []
-    minimums = []
-    for cells in zip(*table, strict=True):
-        longest_word = max(map(len, " ".join(cells).split()), default=0)
-        widths.append(max(map(len, cells)))
-        minimums.append(max(longest_word, min(max(map(len, cells[1:])), MIN_PROSE_COLUMN)))
-    minimums[0] = widths[0]  # the first column names the row
-    # One round for each character by which the table is too wide.
-    for _ in range(sum(widths) + GAP * (len(widths) - 1) - width):
-        shrinkable = [i for i, minimum in enumerate(minimums) if widths[i] > minimum]
-        if not shrinkable:
-            break
-        widths[max(shrinkable, key=widths.__getitem__)] -= 1
-    return widths
+def as_fields(columns: Sequence[str], row: Sequence[str], width: int) -> Iterator[str]:
+    """Yield the row's name, and then "column: cell" for each other cell that is not empty."""
+    yield row[0]
+    for title, cell in zip(columns[1:], row[1:], strict=True):
+        if cell:
+            yield from wrap_words(
+                f"{INDENT}{title}: {cell.replace(GLUE, ' ')}", width, INDENT + "  "
+            )

@@ -5,7 +5,11 @@ Each row is a `Fact`: a labelled statement about the check, such as a bound or a
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Self
+
+MAX_NAMED = 3
 
 
 class Fact(str):
@@ -62,6 +66,11 @@ def listing(label: str, *phrases: str) -> Fact:
     return fact
 
 
+def phrases_of(text: str) -> list[str]:
+    """Split a row's text at the semicolons outside parentheses."""
+    return re.split(r"; (?![^()]*\))", text)
+
+
 def coverage_line(label: str, line: str) -> Coverage:
     """Return a `Coverage` fact. `line` must make sense without `label`."""
     return Coverage(label, line, line)
@@ -79,3 +88,23 @@ def as_fact(line: str) -> Fact:
 def as_coverage(line: str) -> Coverage:
     fact = as_fact(line)
     return Coverage(fact.label, fact.text, str(fact), fact.is_detail)
+
+
+def some_of(names: Sequence[str]) -> str:
+    others = len(names) - MAX_NAMED
+    return "; ".join(names[:MAX_NAMED]) + (f" and {others:,} more" if others > 0 else "")
+
+
+def merged(configurations: Sequence[tuple[str, Iterable[Fact]]]) -> Iterator[Fact]:
+    """Yield each distinct fact once. If only some configurations have it, prefix their names."""
+    owners: dict[tuple[str, str], list[str]] = {}
+    for name, facts in configurations:
+        keys = ((fact.label, text) for fact in facts for text in fact.phrases or [fact.text])
+        for key in dict.fromkeys(keys):
+            owners.setdefault(key, []).append(name)
+    rows: dict[tuple[str, str], list[str]] = {}
+    for (label, text), names in owners.items():
+        prefix = "" if len(names) == len(configurations) else f"{some_of(names)}: "
+        rows.setdefault((label, prefix), []).append(text)
+    for (label, prefix), texts in rows.items():
+        yield Fact(label, prefix + "; ".join(texts))

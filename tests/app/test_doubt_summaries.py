@@ -79,8 +79,8 @@ def test_an_enumeration_refuses_only_a_property_that_no_scenario_tests():
     refused = roamcheck(*words, "--json=out.json")
     assert refused.returncode == 3
     assert "NOT PASSED  [vacuous]" in refused.stdout
-    held = refused.stdout.partition("  hold  ")[2].partition(": in ")[0]
-    assert ("well-formed" in held, "deliver" in held) == (True, False)
+    held = refused.stdout.partition("  hold  ")[2].partition("publisher-order")[0]
+    assert ("well-formed" in held, "eventual-delivery" in held) == (True, False)
     *rows, totals = map(json.loads, Path("out.json").read_text().splitlines())
     assert ([*totals["vacuous"]], totals["passes_strict"]) == (["eventual-delivery"], False)
     assert {row["properties"]["delivered"].get("vacuous") for row in rows} == {True, None}
@@ -92,7 +92,6 @@ def test_an_enumeration_refuses_only_a_property_that_no_scenario_tests():
     ("options", "code"),
     [
         ("--brokers 3 --kinds migrate --at-most 1 --protocol simple-routing", 3),
-        ("--brokers 2 --moves 0 --property publisher-order", 3),
         ("--brokers 2 --moves 0 --accept vacous", 2),
     ],
 )

@@ -388,7 +388,6 @@ def test_conflicting_cli_options_are_refused(stored, line, option):
         ("check MODEL --json -", "--verbose"),
         ("check MODEL --json -", "--pages"),
         ("check MODEL", "--yes"),
-        (f"check {ENUMERATE}", "--open"),
         ("check --brokers 2", "--unordered"),
         ("hunt MODEL", "--brokers 2"),
         ("hunt --brokers 2 --protocol simple-routing", f"--mutant {MUTANT}"),

@@ -13,11 +13,11 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from roamcheck.checker.sweeps.jobs import PROVISIONAL
-from roamcheck.checker.sweeps.schema import FAILING, JOBS, SETTINGS, JobRow
+from roamcheck.checker.sweeps.schema import FAILING, JOBS, SETTINGS, JobRow, Row
 from roamcheck.checker.sweeps.stores.parquet import table_rows, to_table
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
-from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.gate import Exercised, Gate
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .gating import GateFacts, gated_row
@@ -112,7 +112,7 @@ def stored_configurations(store: Store) -> tuple[dict[int, Configuration], list[
         for index in range(len(manifest["asked"]["configurations"])):
             drop_refuted([each for n, each in configurations.items() if n // count == index])
     else:
-        drop_unused_variants(configurations.values())
+        drop_exercised(configurations.values(), manifest.get("asked", {}))
     return configurations, [each for _, own in parts for each in own]
 
 
@@ -218,19 +218,20 @@ def drop_refuted(scopes: Sequence[Configuration]) -> None:
         scope.refute(is_refuted)
 
 
-def drop_unused_variants(configurations: Collection[Configuration]) -> None:
-    """Drop the warning that a variant's edits never ran, if another scenario has run them.
+def drop_exercised(configurations: Collection[Configuration], asked: Row) -> None:
+    """Drop the doubts that another scenario refutes, with the same values on the sweep's axes.
 
-    Before roamcheck-sweep/12, each scenario was judged alone, and such rows still are.
+    A row that no gate has judged keeps its doubts, and with them its outcome.
     """
-    used = {
-        each.exploration.get("protocol")
-        for each in configurations
-        if (each.outcome == "holds" or each.exploration.get("complete"))
-        and each.exploration.get("states")
-        and all(warning.code is not Code.UNUSED_FUNCTION for warning in each.notices)
-    }
-    for each in configurations:
+    axes = ["protocol", *(name for name, key in SETTINGS.items() if asked.get(key, ())[1:])]
+    axes += ["readings", "loss", "keyed_loss"]  # one value of `readings` may stand for all
+    batches = defaultdict[tuple[object, ...], Exercised](Exercised)
+    members = [(each, batches[tuple(map(each.exploration.get, axes))]) for each in configurations]
+    for each, batch in members:
         row = each.exploration
-        if row.get("protocol") in used - {None} and GateFacts.of(row).refused is not None:
-            each.refute(lambda warning: warning.code is Code.UNUSED_FUNCTION)
+        if row.get("states") and (row.get("complete") or each.outcome == "holds"):
+            batch.add(each.tested, each.notices)
+    for each, batch in members:
+        row = each.exploration
+        if row.get("scenario") and GateFacts.of(row).refused is not None:
+            each.refute(batch.refutes)

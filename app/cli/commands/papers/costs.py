@@ -8,17 +8,20 @@ from roamcheck.app.cli.options.common import to_config
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.loader import read_scenario
 from roamcheck.checker.questions.checks import Check
+from roamcheck.model.papers.scenario import Scenario
 
 if TYPE_CHECKING:
     from roamcheck.checker.papers.config import ScenarioConfig
     from roamcheck.checker.papers.costs import Cost
 
 
-def countable_config(target: str, question: Check) -> ScenarioConfig:
+def countable_config(question: Check) -> ScenarioConfig:
     """Return the target's configuration, or refuse it if its messages cannot be counted."""
     from roamcheck.checker.papers.costs import require_countable_messages
 
-    config = to_config(read_scenario(target), question)
+    target = question.target
+    scenario = target if isinstance(target, Scenario) else read_scenario(str(target))
+    config = to_config(scenario, question)
     require_countable_messages(config)
     return config
 

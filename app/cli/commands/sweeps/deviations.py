@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from roamcheck.app.cli.commands.check import warn_if_stopped
+from roamcheck.app.cli.commands.check_target import warn_if_stopped
 from roamcheck.app.cli.options.common import refuse_target
 from roamcheck.app.cli.options.sweeps import NO_SPARK, RESUME_HINT, starting_spark
 from roamcheck.app.cli.reporter import Reporter
@@ -18,6 +18,7 @@ from roamcheck.app.cli.terminal import report
 from roamcheck.app.sweeping import DeviationJobs, keep_conclusion
 from roamcheck.checker.core.results.result import COLUMNS
 from roamcheck.checker.questions.sweeps import DeviationSweep
+from roamcheck.checker.support.facts import merged
 from roamcheck.checker.support.forks import WorkerDied
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import parse_object
@@ -27,7 +28,7 @@ from roamcheck.checker.sweeps.report.summaries.kinds import DeviationSummary
 from roamcheck.checker.sweeps.report.summaries.places import local_target, source_folders
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.report.wording.endings import required_failures, sweep_ending
-from roamcheck.checker.sweeps.report.wording.limits import merged, stored_facts
+from roamcheck.checker.sweeps.report.wording.limits import stored_facts
 from roamcheck.checker.sweeps.runners.answers import ANSWERS, stored_conclusion
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.schema import shown_warnings

@@ -14,7 +14,7 @@ from roamcheck.checker.families.long_bursts import Threshold
 from roamcheck.checker.hunts.totals import HuntTotals
 from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.presenter.labels import changes_sentence
-from roamcheck.checker.support.facts import Fact, as_fact, detail
+from roamcheck.checker.support.facts import MAX_NAMED, Fact, as_fact, detail, merged, some_of
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
@@ -26,7 +26,7 @@ from roamcheck.checker.verdicts.unreached import MAX_SHOWN
 from roamcheck.spec.properties import FAILURES
 
 from . import hunt_overview
-from .limits import MAX_NAMED, merged, some_of, stored_facts
+from .limits import stored_facts
 from .overview import Row
 
 BASE_OUTCOMES = {

@@ -23,7 +23,7 @@ from roamcheck.checker.papers.coverage.line_tags import describe, parse_citation
 from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
 from roamcheck.checker.papers.presenter.labels import changes_sentence
-from roamcheck.checker.support.facts import listing
+from roamcheck.checker.support.facts import listing, some_of
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.support.windows import IS_WINDOWS
 from roamcheck.checker.sweeps.report.summaries.hunts import size_column
@@ -33,7 +33,7 @@ from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.unreached import MAX_SHOWN, Unreached
 from roamcheck.spec.properties import failure_label
 
-from .limits import assumptions, some_of
+from .limits import assumptions
 from .overview import Row, replay_command, variant_options
 
 MAX_HUNT_COLUMNS = 3  # with more configurations, each gets a row

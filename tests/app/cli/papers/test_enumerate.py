@@ -7,8 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
-from dataclasses import replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -16,10 +14,7 @@ from pathlib import Path
 import pytest
 
 from roamcheck.app.cli import main
-from roamcheck.checker.papers.causes import Cause
-from roamcheck.checker.papers.config import make_config
-from roamcheck.checker.papers.coverage.line_tags import Lines
-from roamcheck.checker.papers.enumeration import batch
+from roamcheck.checker.core.check_system import check_system
 from roamcheck.checker.papers.enumeration.generator import enumerate_scenarios
 from roamcheck.checker.papers.enumeration.space import (
     CLIENT_MOVE,
@@ -29,6 +24,7 @@ from roamcheck.checker.papers.enumeration.space import (
     to_scenario,
 )
 from roamcheck.checker.papers.mutants import MUTANTS
+from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.support.extras import install_hint
 from support.commands import roamcheck
 from support.ideal_world import ideal_config
@@ -68,7 +64,7 @@ def test_scenario_files_written_by_enumerate_can_be_checked(tmp_path: Path) -> N
     assert len(checked.stdout.splitlines()) == 3
 
 
-def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Path) -> None:
+def test_check_enumerate_saves_replayable_traces(tmp_path: Path) -> None:
     process = roamcheck(
         "check",
         *SMALL,
@@ -81,33 +77,10 @@ def test_check_enumerate_reports_causes_and_saves_replayable_traces(tmp_path: Pa
         cwd=tmp_path,
     )
     assert process.returncode == 1, process.stderr
-    assert "distinct causes" in process.stdout
     assert "never fires" not in process.stdout
     traces = sorted((tmp_path / "traces").iterdir())
     assert traces
     assert roamcheck("replay", str(traces[0])).returncode == 0
-
-
-@pytest.mark.slow
-def test_worker_count_does_not_change_check_enumerate_results(tmp_path: Path) -> None:
-    args = ("check", *SMALL, "--moves", "2", "--unordered", "--json", "-")
-    serial, parallel = (
-        roamcheck(*args, cwd=tmp_path),
-        roamcheck(*args, "--workers", "2", cwd=tmp_path),
-    )
-    outputs = [
-        [json.loads(line) for line in process.stdout.splitlines()] for process in (serial, parallel)
-    ]
-    for lines in outputs:
-        lines[-1].pop("seconds")
-    assert outputs[0] == outputs[1]
-    summary = outputs[0][-1]
-    assert summary["scenarios"] == len(outputs[0]) - 1
-    assert summary["violating"] > 0
-    assert sum(cause["scenarios"] for cause in summary["causes"]) == sum(
-        summary["violated"].values()
-    )
-    assert not [*tmp_path.iterdir()]
 
 
 def test_simple_routing_has_no_violation_in_scenarios_without_mobility() -> None:
@@ -207,35 +180,11 @@ def test_enumeration_kills_a_mutant_of_each_algorithm(mutant: str) -> None:
     if readings == "first-broker":
         options = {"reading": {"matching": readings}}
     configure = partial(ideal_config, protocol=protocol, **options)
-    as_printed, mutated = (
-        batch.check_scenarios(scenarios, batch.BatchOptions(configure, name))
-        for name in (None, mutant)
-    )
-    assert any(
-        "violated" not in original_result.required_verdicts
-        and "violated" in mutant_result.required_verdicts
-        for original_result, mutant_result in zip(as_printed, mutated, strict=True)
-    )
 
+    def fails(scenario, name):
+        return check_system(ScenarioSystem(configure(scenario), mutant=name)).exit_code == 1
 
-def test_equally_frequent_violation_causes_are_ranked_by_pseudocode_line() -> None:
-    scenario, summary = (
-        to_scenario(next(enumerate_scenarios(EnumerationBounds((ScenarioSize(2),), CLIENTS)))),
-        batch.BatchSummary(),
-    )
-    for number in (2, 1):
-        cause = Cause("mft-pubsub", "delivered", "not all", (Lines("TR19", "Alg. 1", (number,)),))
-        summary.causes[cause] = batch.CauseGroup(1, 3, scenario)
-    assert [cause.lines[0].numbers for cause, _ in summary.ranked_causes()] == [(1,), (2,)]
-
-
-def test_enumeration_summary_counts_scenarios_with_a_never_enabled_move() -> None:
-    feasible = next(enumerate_scenarios(EnumerationBounds((ScenarioSize(3),), BROKERS)))
-    infeasible = replace(feasible, moves=((MIGRATE, 0, 1),))  # the leader, into its own subtree
-    summary, options = batch.BatchSummary(), batch.BatchOptions(make_config)
-    for result in batch.check_scenarios(map(to_scenario, (feasible, infeasible)), options):
-        summary.add(result)
-    assert (summary.scenarios, summary.unfired) == (2, 1)
+    assert any(fails(each, mutant) and not fails(each, None) for each in scenarios)
 
 
 def test_mutants_used_to_test_enumeration_cover_every_algorithm() -> None:
@@ -264,8 +213,7 @@ def test_mutants_used_to_test_enumeration_cover_every_algorithm() -> None:
             ("--yes", "candidates"),
         ),
         (("--protocol", "nosuch"), ("nosuch",)),
-        (("--engine", "reference"), ("--engine tabled",)),
-        (("--first",), ("--first",)),
+        (("--checkpoint", "saved"), ("single MODEL",)),
         (("--traces", os.devnull + "/traces"), ("cannot write files here",)),
     ],
 )
@@ -281,7 +229,7 @@ def test_enumerate_rejects_bad_input_in_one_line(
     assert code == 2
     (line,) = err.splitlines()
     assert all(text in line for text in fragments), line
-    assert out == ""
+    assert "properties" not in out
 
 
 @pytest.mark.parametrize(
@@ -349,40 +297,6 @@ def test_interrupted_enumeration_reports_partial_results(tmp_path: Path) -> None
     assert summary["complete"] is False
     assert summary["scenarios"] >= 1
     assert json.loads(first)["scenario"] == "b4-s1-m2-000001"
-
-
-def test_workers_exit_when_parent_is_killed(tmp_path: Path) -> None:
-    args = (
-        "check",
-        "--enumerate",
-        "--brokers",
-        "4",
-        "--moves",
-        "2",
-        "--yes",
-        "--workers",
-        "2",
-        "--json",
-        "-",
-    )
-    process = subprocess.Popen(
-        [sys.executable, "-m", "roamcheck", *args],
-        stdout=subprocess.PIPE,
-        cwd=tmp_path,
-        start_new_session=True,
-    )
-    assert process.stdout is not None
-    process.stdout.readline()
-    process.kill()
-    process.wait(timeout=300)
-    for _ in range(1000):
-        try:
-            os.killpg(process.pid, 0)
-        except ProcessLookupError:
-            return
-        time.sleep(0.1)
-    os.killpg(process.pid, signal.SIGKILL)
-    pytest.fail("a worker outlived its parent")
 
 
 def test_overlapping_filters_rediscover_the_duplicate_of_overlap_queue(tmp_path: Path) -> None:

@@ -56,7 +56,7 @@ def counter():
     names = os.environ.get("NAMES", "a")
     return Network(
         {name: Counter() for name in names}, may=[Inject(name, "go") for name in names],
-        always=[below_two, not_two, small], within=lambda a: a.n >= 0,
+        always=[below_two, not_two, small], constraint=lambda a: a.n >= 0,
     )
 """
 

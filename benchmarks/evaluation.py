@@ -21,7 +21,7 @@ from typing import Any
 
 from roamcheck.app.cli.commands.papers.evaluate import group_by_cell, save_figures
 from roamcheck.app.cli.commands.papers.radio_simulation import medians
-from roamcheck.checker.sweeps.report.migration import read_grid_lines
+from roamcheck.checker.stored.sweeps.layouts import evaluation_records
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results"
@@ -51,7 +51,7 @@ def write_medians(file_name: str, records: Sequence[Mapping[str, Any]]) -> None:
 
 
 def main() -> None:
-    runs = [record for folder in sys.argv[1:] for _, record in read_grid_lines(Path(folder))]
+    runs = [record for folder in sys.argv[1:] for record in evaluation_records(Path(folder))]
     with_acks = [run for run in runs if all(map(run["world"].get, ACKS))]
     records = [run for run in runs if not any(map(run["world"].get, ACKS))]
     write_medians("evaluation.json", records)

@@ -31,10 +31,6 @@ COLUMNS = (
 )
 # Random searches that agree in these columns are judged only once.
 SEARCH_KEYS = ("number", "outcome", "exit_code", "gate_facts", "warnings", "warning_codes")
-EXIT_CODES = {outcome: code for code, outcome in OUTCOMES.items()}
-OLD_ROWS = CodedWarning(
-    Code.OLD_RESULT, "an older release stored this without the codes of warnings; repeat the sweep"
-)
 
 
 class Failure(NamedTuple):
@@ -67,18 +63,15 @@ class Configuration:
         self.name = " ".join(dict.fromkeys(words.split()))
         self.rows.append(row)
         facts = GateFacts.of(row)
-        code = ExitCode.HOLDS if facts.has_lost_pass else row.get("exit_code")
-        if code is None:  # the oldest grids have only an outcome
-            code = EXIT_CODES.get(row["outcome"], ExitCode.UNDECIDED)
+        code = ExitCode.HOLDS if facts.has_lost_pass else row["exit_code"]
         self.code = worst([self.code, ExitCode(code)])
         self.has_error |= row.get("outcome") == "error"
         self.has_violation |= code == ExitCode.VIOLATED
         if row.get("seed") is None:
             self.exploration = row
-        warnings = [OLD_ROWS] if row.get("warning_codes") is None else facts.notices(row)
-        self.notices = [*dict.fromkeys([*self.notices, *warnings])]
+        self.notices = [*dict.fromkeys([*self.notices, *facts.notices(row)])]
         self.accepted.update(facts.accepted)
-        self.doubted.update(facts.doubts, [OLD_ROWS.label])
+        self.doubted.update(facts.doubts, [Code.OLD_RESULT.value])  # its code is unknown
         self.tested.update(facts.tested)
 
     def refute(self, is_refuted: Callable[[CodedWarning], bool]) -> None:
@@ -172,7 +165,7 @@ def without_repeats(table: pa.Table) -> pa.Table:
     import pyarrow.compute as pc
 
     keys = {"is_search": table["seed"].is_valid()}
-    for name in {*SEARCH_KEYS} & {*table.column_names}:  # an older release has fewer
+    for name in SEARCH_KEYS:
         column = table[name]
         keys[name] = pc.binary_join(column, "\0") if pa.types.is_list(column.type) else column
     numbered = pa.table(keys | {"row": pa.array(range(len(table)), pa.int64())})

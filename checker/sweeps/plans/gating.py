@@ -1,7 +1,7 @@
 """Applies a gate to the row of one check: an unaccepted doubt makes its passes undecided.
 
 The row keeps what the gate has withdrawn. So `report` and `--resume` can apply another gate without
-repeating the check. Rows from before roamcheck-sweep/12 keep the outcome that they were given.
+repeating the check.
 """
 
 from __future__ import annotations
@@ -28,7 +28,9 @@ class GateFacts(NamedTuple):
     tested: Sequence[str] = ()  # the properties that hold, and not vacuously
     accepted: Sequence[str] = ()  # the labels of the warnings that the scenario's file accepts
     # The last three fields record what `gated_row` has done.
-    refused: Sequence[str] | None = None  # the `doubts` that counted; None in an old row
+    refused: Sequence[str] | None = (
+        None  # the `doubts` that counted; None: no gate may change the row
+    )
     withdrawn: Mapping[str, Row] = {}  # the former JSON of each property that became unknown
     has_lost_pass: bool = False  # whether the row's outcome was "holds"
 

@@ -22,8 +22,7 @@ from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.jobs import finding_key, signature
 from roamcheck.checker.sweeps.runners.answers import INPUTS, stored_conclusion
 from roamcheck.checker.sweeps.spans import Span
-from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, PLANNED, SCOPES, Store
-from roamcheck.model.support import formats
+from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, HUNT, PLANNED, Store
 
 FINDING_COLUMNS = "number", "shrunk_seed", "failed_property"
 
@@ -36,26 +35,9 @@ class PlannedJobs(TypedDict, total=False):
     seed_stop: int  # one more than the highest seed that this sweep has ever requested
 
 
-def planned_jobs(manifest: Mapping[str, Any]) -> PlannedJobs | None:
-    """Return the planned jobs that the manifest records, or None if it is too old to have them.
-
-    Release 0.10 recorded keys only for hunts and scopes. Older rows never pass a gate.
-    """
-    if PLANNED in manifest:
-        planned: PlannedJobs = manifest[PLANNED]
-        return planned
-    if manifest["format"] != formats.SWEEP_7 or manifest["kind"] not in (HUNT, SCOPES):
-        return None
-    asked = manifest["asked"]
-    keys = [entry["key"] for entry in asked["configurations"]]
-    if manifest["kind"] == SCOPES:
-        keys = [signature(key, scope) for key in keys for scope in asked["scopes"]]
-    return PlannedJobs(keys=keys, settings=[])
-
-
 def require_own_rows(store: Store, manifest: Mapping[str, Any]) -> None:
     """Raise FileError if the store has a row that its sweep has not planned."""
-    planned = planned_jobs(manifest)
+    planned: PlannedJobs | None = manifest.get(PLANNED)
     if planned is None:
         return
     if manifest["kind"] == DEVIATIONS:

@@ -97,8 +97,7 @@ class RemoteStore(ClusterStore):
                     raise
         return None
 
-    def manifest(self) -> dict[str, Any] | None:
-        """Return the record of what the stored rows depend on, or None if there is none."""
+    def read_manifest(self) -> dict[str, Any] | None:
         if not (texts := self.read_texts(MANIFEST)):
             return None
         manifest = store.parse_manifest("".join(texts), f"{self.location}/{MANIFEST}")
@@ -154,7 +153,7 @@ class RemoteStore(ClusterStore):
         if self.open_text(name) is None:
             return frames.empty_frame(self.session, schema)
         uri = f"{self.location}/{name}"
-        return frames.read_parquet(self.session, [uri], schema, self.has_text_loss)
+        return frames.read_parquet(self.session, [uri], schema, self.upgrade)
 
     def frame(self) -> DataFrame:
         return frames.deduplicate(frames.union([self.table("jobs", self.schema), *self.newer]))
@@ -184,7 +183,7 @@ class RemoteStore(ClusterStore):
         # Listing a folder takes fewer requests than looking up each of its files.
         is_whole = len(pieces) == len(self.pieces())
         uris = [f"{self.location}/jobs"] if is_whole else map(unquote, pieces)
-        return frames.read_parquet(self.session, uris, self.schema, self.has_text_loss)
+        return frames.read_parquet(self.session, uris, self.schema, self.upgrade)
 
     def revision(self) -> object:
         return self.writes
@@ -230,7 +229,7 @@ class CachedStore(ClusterStore):
     # Each wave lengthens the query plan, and a kill loses all cached rows anyway.
     min_wave_rounds = 3
 
-    def manifest(self) -> dict[str, Any] | None:
+    def read_manifest(self) -> dict[str, Any] | None:
         return self.prepared
 
     def begin(self, manifest: dict[str, Any], resume: bool) -> None:

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, TypeVar
 import pyarrow as pa
 
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
-from roamcheck.checker.sweeps.schema import PRECEDENCE_SQL
+from roamcheck.checker.stored.sweeps.rows import RowUpgrade
+from roamcheck.checker.sweeps.schema import JOBS, PRECEDENCE_SQL
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame as DataFrame
@@ -26,10 +27,6 @@ Summary = Callable[[Iterable[pa.Table]], T]
 WRITE_OPTIONS = {
     "mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
     "compression": "zstd",
-}
-FROM_TEXT_LOSS = {
-    "loss": "try_cast(loss AS DOUBLE) AS loss",
-    "keyed_loss": "CASE WHEN contains(loss, '=') THEN loss END AS keyed_loss",
 }
 
 
@@ -49,16 +46,13 @@ def escape_glob(uri: str) -> str:
 
 
 def read_parquet(
-    session: SparkSession, uris: Iterable[str], schema: pa.Schema, has_text_loss: bool = False
+    session: SparkSession, uris: Iterable[str], schema: pa.Schema, upgrade: RowUpgrade
 ) -> DataFrame:
-    """Return the files' rows. `has_text_loss` converts them as `schema.with_numeric_loss` does."""
-    if has_text_loss and "loss" in schema.names:
-        stored = schema.set(schema.get_field_index("loss"), pa.field("loss", pa.string()))
-        columns = (FROM_TEXT_LOSS.get(name, f"`{name}`") for name in schema.names)
-        return read_parquet(session, uris, stored).selectExpr(*columns)
-    reader = session.read.schema(spark_schema(schema))
+    """Return the files' rows. `upgrade` applies only to the table `jobs`."""
+    reader = session.read.schema(spark_schema(upgrade.stored_schema(schema)))
     strict = reader.options(ignoreCorruptFiles="false", ignoreMissingFiles="false")
-    return strict.parquet(*map(escape_glob, uris))
+    frame = strict.parquet(*map(escape_glob, uris))
+    return upgrade.on_spark(frame) if schema == JOBS else frame
 
 
 def append_parquet(frame: DataFrame, uri: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,7 +17,7 @@ import pyarrow.parquet as pq
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.writing import write_file
-from roamcheck.checker.sweeps.schema import JobRow, with_numeric_loss
+from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.nodes.support.parsing import LimitError
 
 # Bytes read as one group. Summarizing a group takes several times this memory.
@@ -103,17 +103,19 @@ def read_table(
         if sum(group.total_byte_size for group in groups) > MAX_UNPACKED_BYTES:
             problem = LimitError.of_size(MAX_UNPACKED_BYTES, "uncompressed bytes")
             raise FileError(f"{path}: {problem}; {DAMAGE_HINT}")
-        return with_numeric_loss(reader.read(columns, use_threads=False))
+        return reader.read(columns, use_threads=False)
 
 
-def read_groups(files: Sequence[Path], columns: Sequence[str]) -> Iterator[dict[Path, pa.Table]]:
+def read_groups(
+    files: Sequence[Path], read: Callable[[Path], pa.Table]
+) -> Iterator[dict[Path, pa.Table]]:
     """Yield the table of each file, in groups of about GROUP_BYTES. Raises FileError.
 
-    `pyarrow.dataset` takes longer for each file, and hides which columns a file lacks.
+    `pyarrow.dataset` takes longer for each file.
     """
     group = {}
     size = 0
-    for path, table in zip(files, read_ahead(files, columns), strict=True):
+    for path, table in zip(files, read_ahead(files, read), strict=True):
         check_interrupt()
         group[path] = table
         size += group[path].get_total_buffer_size()
@@ -123,13 +125,13 @@ def read_groups(files: Sequence[Path], columns: Sequence[str]) -> Iterator[dict[
             size = 0
 
 
-def read_ahead(files: Sequence[Path], columns: Sequence[str]) -> Iterator[pa.Table]:
+def read_ahead(files: Sequence[Path], read: Callable[[Path], pa.Table]) -> Iterator[pa.Table]:
     """Yield each file's table, while other threads decode the next few."""
     with ThreadPoolExecutor(2) as pool:
         pending = deque[Future[pa.Table]]()
         depth = 1
         for path in files:
-            pending.append(pool.submit(read_table, path, columns, [LINE_NAMES]))
+            pending.append(pool.submit(read, path))
             while len(pending) > depth:
                 table = pending.popleft().result()
                 depth = min(GROUP_FILES, GROUP_BYTES // (1 + table.get_total_buffer_size()))

@@ -31,7 +31,6 @@ from roamcheck.checker.sweeps.report.wording.endings import required_failures, s
 from roamcheck.checker.sweeps.report.wording.limits import stored_facts
 from roamcheck.checker.sweeps.runners.answers import ANSWERS, stored_conclusion
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
-from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
 from roamcheck.checker.sweeps.stores.storage import Store, open_store, parse_location
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS
@@ -106,7 +105,7 @@ def print_deviations(
     """Print the stored verdicts, and return the final summary lines. Raises FileError."""
     conclusion = summary.pop("conclusion")
     try:
-        if conclusion is not None and "row" in conclusion:
+        if conclusion is not None:
             conclusion = gated_conclusion(conclusion, verdict.gate)
         lines.add({**summary, "result": conclusion and conclusion["result"]})
         lines.close()
@@ -117,9 +116,7 @@ def print_deviations(
             paths = [path and Path(path) for path in conclusion["traces"]]
             report.property_table(COLUMNS, conclusion["rows"], paths)
             report.prose("\n".join(conclusion["footer"]))
-            for warning in () if "row" in conclusion else shown_warnings(conclusion):
-                report.warn(f"warning: {warning}")  # `verdict` lacks an older release's warnings
-        print_warnings(verdict, lines.quiet, is_asked=not lines.quiet and "row" in conclusion)
+        print_warnings(verdict, lines.quiet, is_asked=not lines.quiet)
         facts = merged([("", stored_facts(conclusion))])
         return ending.adding(*facts, commands=replay_commands(folder, conclusion, verdict))
     except (LookupError, TypeError, ValueError) as error:

@@ -13,8 +13,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
+from roamcheck.checker.stored.sweeps.rows import RowUpgrade
 from roamcheck.checker.support.interrupts import check_interrupt
-from roamcheck.checker.sweeps.schema import JOBS, with_numeric_loss
+from roamcheck.checker.sweeps.schema import JOBS
 from roamcheck.checker.sweeps.stores.local_store import LocalStore, without
 from roamcheck.checker.sweeps.stores.parquet import reporting_damage
 
@@ -31,6 +32,7 @@ class JobBatches:
     """
 
     def __init__(self, store: LocalStore) -> None:
+        self.upgrade = store.upgrade
         self.files = store.files()
         self.superseded = store.superseded()
 
@@ -39,10 +41,10 @@ class JobBatches:
         pending = [schema_of(columns).empty_table()]
         size = 0
         for path in self.files:
-            keys = read_file(path, {"number": (), "seed": ()})
+            keys = read_file(path, {"number": (), "seed": ()}, self.upgrade)
             if where and not any(pc.any(where(rows)).as_py() for _, rows in keys):
                 continue
-            for start, stored in read_file(path, columns):
+            for start, stored in read_file(path, columns, self.upgrade):
                 rows = without(stored, self.superseded.get(path), start)
                 pending.append(rows.filter(where(rows)) if where else rows)
                 # Small files are joined, because each table costs its reader a fixed time.
@@ -62,26 +64,20 @@ def schema_of(columns: Columns) -> pa.Schema:
     return pa.schema(types)
 
 
-def read_file(path: Path, columns: Columns) -> Iterator[tuple[int, pa.Table]]:
-    """Yield (index of the first row, table) for each batch of a file. Missing columns are null."""
+def read_file(path: Path, columns: Columns, upgrade: RowUpgrade) -> Iterator[tuple[int, pa.Table]]:
+    """Yield (index of the first row, table) for each batch of a file."""
     schema = schema_of(columns)
+    needed = upgrade.stored_columns(columns)
     with reporting_damage(path), path.open("rb") as file:
         parquet = pq.ParquetFile(file, pre_buffer=False, buffer_size=1 << 16)
         # The path of a field is like "traces.list.element.cause".
         leaves = [
             ".".join([name, *rest])
             for name, *rest in parquet.reader.column_paths
-            if name in columns and (not columns[name] or {*rest} & {*columns[name]})
+            if name in needed and (not columns.get(name) or {*rest} & {*columns[name]})
         ]
         start = 0
         for batch in parquet.iter_batches(BATCH_ROWS, columns=leaves, use_threads=False):
-            yield start, conform(with_numeric_loss(pa.Table.from_batches([batch])), schema)
+            yield start, upgrade.on_arrow(pa.Table.from_batches([batch]), schema).cast(schema)
             start += len(batch)
             check_interrupt()
-
-
-def conform(rows: pa.Table | pa.RecordBatch, schema: pa.Schema) -> pa.Table:
-    """Return the rows with exactly the columns of `schema`. Missing columns are null."""
-    present = set(rows.schema.names)
-    arrays = [rows[name] if name in present else pa.nulls(len(rows)) for name in schema.names]
-    return pa.table(arrays, schema.names).cast(schema)

@@ -12,7 +12,7 @@ from operator import itemgetter
 
 from roamcheck.checker.counterexamples.traces.news import grouped
 from roamcheck.checker.sweeps.plans.hunts.bases import original_number
-from roamcheck.checker.sweeps.plans.hunts.workloads import curve_of, varied, workload_words
+from roamcheck.checker.sweeps.plans.hunts.workloads import varied, workload_words
 from roamcheck.checker.sweeps.schema import Row
 
 from .kinds import HuntSummary
@@ -27,7 +27,7 @@ def cell_numbers(entries: Sequence[Row]) -> dict[str, list[int]]:
     """Group the indices of the configurations by their label without the workload."""
     numbers: dict[str, list[int]] = {}
     for number, entry in enumerate(entries):
-        numbers.setdefault(curve_of(entry), []).append(number)
+        numbers.setdefault(entry["curve"], []).append(number)
     return numbers
 
 
@@ -58,7 +58,7 @@ def pooled(summary: HuntSummary) -> HuntSummary:
     axes = varied(summary.hunts)
     if not axes:
         return summary
-    curves = {hunt["label"]: curve_of(hunt) for hunt in summary.hunts}
+    curves = {hunt["label"]: hunt["curve"] for hunt in summary.hunts}
     hunts = []
     causes = []
     for label, cells in distinct_cells(summary).items():

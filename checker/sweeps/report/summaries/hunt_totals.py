@@ -10,7 +10,7 @@ from itertools import chain
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from roamcheck.checker.sweeps.report.engines.batches import conform, schema_of
+from roamcheck.checker.sweeps.report.engines.batches import schema_of
 from roamcheck.checker.sweeps.report.engines.on_arrow import (
     added_up,
     expanded,
@@ -45,7 +45,7 @@ def bounded_tables(layout: Layout, tables: Iterable[pa.Table]) -> list[tuple[str
         # Keep the stored type of "lines", since a cast would undo its dictionary encoding.
         stored = {field.name: field for field in table.schema if field.name == "lines"}
         own = [stored.get(field.name, field) for field in schema]
-        jobs = conform(table, pa.schema(own))
+        jobs = table.select(schema.names).cast(pa.schema(own))
         is_listed = pc.or_(jobs["seed"].is_null(), jobs["error"].is_valid())
         parts.append(("jobs", notable(jobs.select(layout.columns).filter(is_listed))))
         derived = with_derived_columns(jobs)

@@ -52,8 +52,8 @@ def summarize_hunt(
 ) -> HuntSummary:
     """Return the hunt's summary.
 
-    `is_brief` skips the slow parts: line coverage, convergence times by size, and running old
-    findings on the unchanged protocol to see whether it fails too.
+    `is_brief` skips the slow parts: line coverage, convergence times by size, and running the
+    findings without a `base_outcome` on the unchanged protocol.
     """
     unit = size_column(asked)
     with temporary_database() as database:
@@ -81,7 +81,7 @@ def summarize_hunt(
             hunt["own_network"] = entry.get("own_network", False)
         if not is_brief and (entry["mutant"] or entry["protocol"] != entry["base"]):
             for done, finding in enumerate(own):
-                if finding["base_outcome"] is None:  # 0.5.0 did not store it
+                if finding["base_outcome"] is None:
                     on_progress(f"checking {entry['base']} in scenario {done + 1} of {len(own)}")
                     outcome = finding["base_outcome"] = check_base(finding)
                     finding["blame"] = BLAMES[outcome]
@@ -89,13 +89,13 @@ def summarize_hunt(
         hunt |= seed_counts(rows_of(sizes, number), unit)
         hunt["failures"] = rows_of(failures, number)
         hunt["cut_short"] = hunt["violated"] + hunt["suspected"]
-        hunt["curve"] = entry.get("curve", entry["label"])  # the label without the workload
-        hunt["workload"] = entry.get("workload")
+        hunt["curve"] = entry["curve"]  # the label without the workload
+        hunt["workload"] = entry["workload"]
         hunt["rates"] = failure_rates(hunt, entry["properties"])
         hunt["runs_with_move"] = runs_with_move(rows_of(moves, number))
         failed = {row["property"] for row in hunt["failures"]}
         failed.update(each["property"] for row in own for each in row["traces"])
-        # Release 0.5.0 stored only one failure per run, so other properties may have failed too.
+        # A seed without verdicts names only its first failure, so others may have failed too.
         is_known = not failed or rows_of(with_verdicts, number)
         never = hunt["never_judged"] = sorted(counts.totals[number].never_judged())
         hunt |= warnings_json(counts.warnings(number, entry))
@@ -130,7 +130,7 @@ def size_column(asked: Row) -> str:
 def runs_with_move(groups: Sequence[Row]) -> dict[str, int]:
     """Return how many runs made each move.
 
-    Each of the `groups` counts the runs that made the same set of moves. An old sweep has none.
+    Each of the `groups` counts the runs that made the same set of moves.
     """
     runs = {move: sum(row["jobs"] for row in groups if row[name]) for move, name in MADE.items()}
     return runs if groups else {}

@@ -181,7 +181,7 @@ def cell_of(totals: ConfigurationTotals) -> dict[str, object]:
     words = {name: each["word"] for name, each in rubric["criteria"].items()}
     failed = sorted(name for name, _ in totals.verdicts if totals.failure(name))
     for name, each in rubric["criteria"].items():
-        weaker, word = each.get("milder") or (None, None)  # releases before 0.15 lack the key
+        weaker, word = each.get("milder") or (None, None)
         is_proved = totals.proof and (weaker, "holds") in totals.verdicts
         # An execution that raises or never ends could hide a violation of the weaker property.
         if is_proved and name in failed and not any(map(totals.failure, rubric["premises"])):

@@ -27,7 +27,7 @@ def with_local_paths(summary: Summary, store: Store) -> Summary:
 
 def source_folders(store: Store) -> list[str]:
     recorded = (store.manifest() or {}).get(DIRECTORY)
-    # Old sweeps record no folder, and copied sweeps a wrong one. Most sweeps lie beside their
+    # The recorded folder may be missing, or wrong in a copied sweep. Most sweeps lie beside their
     # model, so also try the sweep's parent folder.
     return [str(recorded or "."), ".", os.path.join(store.location, os.pardir)]
 

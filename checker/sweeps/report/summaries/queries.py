@@ -196,7 +196,7 @@ HUNT_SIZES = """
     FROM work WHERE searched GROUP BY number, {size} ORDER BY number, {size}"""
 # Counts the seeds and findings for each kind of failure. `leading_seeds` counts the seeds that
 # could be shrunk for it: it is their first failure, and the unmodified protocol does not share it.
-# First failures come from `work`, since rows of release 0.5.0 have no verdicts.
+# First failures come from `work`, since a row need not have verdicts.
 HUNT_FAILURES = """
     SELECT number, property, conjunct, suspected,
            sum(jobs) FILTER (WHERE searched) AS seeds, min(seed) AS first_seed,
@@ -213,7 +213,7 @@ HUNT_FAILURES = """
 HUNTS_WITH_VERDICTS = "SELECT DISTINCT number FROM verdicts WHERE searched"
 HUNT_FINDINGS = """
     SELECT * FROM jobs WHERE seed IS NULL AND error IS NULL ORDER BY number, shrunk_seed, job"""
-# Rows of older releases, and seeds that ended in an error, have no counts of moves.
+# Some seeds have no counts of moves, such as those that ended in an error.
 HUNT_MOVES = "SELECT * FROM moves WHERE searched AND made_publish IS NOT NULL"
 HUNT_PAIRS = "SELECT number, pair FROM pairs WHERE pair IS NOT NULL ORDER BY number, seed"
 # For each network size: the median convergence time (the lower of two), the slowest time, and the

@@ -9,7 +9,7 @@ from os.path import basename
 
 import pyarrow as pa
 
-from roamcheck.checker.sweeps.report.migration import reporting_damage
+from roamcheck.checker.support.storage.damage import reporting_damage
 from roamcheck.checker.sweeps.stores.store import Store
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.warning_codes import Code

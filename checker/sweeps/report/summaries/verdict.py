@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
+from roamcheck.checker.support.storage.damage import reporting_damage
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.configurations import (
     Configuration,
@@ -19,7 +20,7 @@ from roamcheck.checker.sweeps.plans.configurations import (
     stored_configurations,
 )
 from roamcheck.checker.sweeps.plans.sweep import NETWORK, PROBABILITY, SCENARIOS, SweepPlan
-from roamcheck.checker.sweeps.report.migration import reporting_damage, sweep_manifest
+from roamcheck.checker.sweeps.report.opening import sweep_manifest
 from roamcheck.checker.sweeps.runners.answers import stored_conclusion
 from roamcheck.checker.sweeps.schema import (
     FAILING,
@@ -204,10 +205,7 @@ def judge_sweep(
 
 
 def audited_steps(tables: Iterable[pa.Table]) -> dict[int, int]:
-    """Return the steps that the audit has confirmed in each exploration, by number.
-
-    The count comes from the stored result, since earlier releases chose other checks to audit.
-    """
+    """Return the steps that the audit has confirmed in each exploration, by number."""
     return {
         row["number"]: (json.loads(row["result"] or "{}").get("audit") or {}).get("steps", 0)
         for table in tables
@@ -222,12 +220,7 @@ def judge_conclusion(store: Store, gate: Gate) -> SweepVerdict:
         return SweepVerdict(gate, {}, has_ended_early=True)
     with reporting_damage(store.location):
         conclusion = json.loads(text)
-        row = conclusion.get("row")
-        if row is None:  # an older release has stored no exit code
-            properties = conclusion["result"]["properties"].values()
-            verdicts = {each["verdict"] for each in properties if each["required"]}
-            row = {"outcome": "violated" if verdicts & {"violated", "never"} else "undecided"}
-        configurations = by_number([row | {"number": 0}])
+        configurations = by_number([conclusion["row"] | {"number": 0}])
         return SweepVerdict(gate, configurations, failures=json_failures(conclusion["result"]))
 
 

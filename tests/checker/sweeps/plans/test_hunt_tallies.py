@@ -114,8 +114,8 @@ def test_notes_belong_to_their_configuration():
 
 
 def test_one_part_with_old_rows_marks_the_whole():
-    assert tally_of([seed_row(0)], [seed_row(1) | PASSED]).has_old_rows
-    assert not tally_of([seed_row(0) | PASSED], [seed_row(1) | PASSED]).has_old_rows
+    assert tally_of([seed_row(0)], [seed_row(1) | PASSED]).lacks_facts
+    assert not tally_of([seed_row(0) | PASSED], [seed_row(1) | PASSED]).lacks_facts
 
 
 def test_unreached_lines_depend_only_on_the_failures_of_their_configuration(monkeypatch):

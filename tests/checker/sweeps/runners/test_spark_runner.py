@@ -25,7 +25,7 @@ from roamcheck.checker.sweeps.jobs import PROVISIONAL
 from roamcheck.checker.sweeps.plans import results
 from roamcheck.checker.sweeps.plans.hunts import plan as hunt_plan
 from roamcheck.checker.sweeps.plans.sweep import run_sweep
-from roamcheck.checker.sweeps.report.migration import open_sweep
+from roamcheck.checker.sweeps.report.opening import open_sweep
 from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores import local_store, parquet

@@ -23,9 +23,9 @@ from roamcheck.checker.scopes.networks.system import (
     load_graph_scopes,
 )
 from roamcheck.checker.shipping import ShippedTarget, ship
+from roamcheck.checker.stored.sweeps.names import name_inputs
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
-from roamcheck.checker.sweeps.names import name_inputs
 from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.stores.store import SCOPES
 

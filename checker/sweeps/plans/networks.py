@@ -24,11 +24,11 @@ from roamcheck.checker.core.system import System
 from roamcheck.checker.hunts.sampling.live_runs import sampling_of
 from roamcheck.checker.loader import Target
 from roamcheck.checker.shipping import ShippedTarget, ship
+from roamcheck.checker.stored.sweeps.names import name_inputs
 from roamcheck.checker.support.forks import ForkedFunction, ProcessDiedError, may_fork_unasked
 from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.checker.support.storage.resume import SOURCES
 from roamcheck.checker.sweeps.jobs import Job, JobList, signature
-from roamcheck.checker.sweeps.names import name_inputs
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.model.rubric import Rubric, rubric_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError

@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.results.result import display_status
-from roamcheck.checker.sweeps.names import with_shown_names
+from roamcheck.checker.stored.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.assumptions import stated_phrases
 from roamcheck.checker.sweeps.plans.results import json_results
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan

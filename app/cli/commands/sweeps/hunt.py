@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import Any, Final
 
 from roamcheck.app.cli.terminal import report
+from roamcheck.checker.stored.sweeps.names import with_shown_names
 from roamcheck.checker.support.facts import detail
-from roamcheck.checker.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.hunts.results import (
     Tally,
     finding_files,

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcheck.app.cli.terminal import report
-from roamcheck.checker.sweeps.names import with_shown_names
+from roamcheck.checker.stored.sweeps.names import with_shown_names
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.report.summary import scope_summary

@@ -14,9 +14,9 @@ from roamcheck.checker.families.long_bursts import Threshold
 from roamcheck.checker.hunts.totals import HuntTotals
 from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.presenter.labels import changes_sentence
+from roamcheck.checker.stored.sweeps.names import shown_name
 from roamcheck.checker.support.facts import MAX_NAMED, Fact, as_fact, detail, merged, some_of
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.sweeps.names import shown_name
 from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 from roamcheck.checker.sweeps.report.summaries.hunt_grid import cell_numbers, pooled
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary

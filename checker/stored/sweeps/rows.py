@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,7 +18,7 @@ from roamcheck.nodes.warning_codes import Code
 from . import NEWEST, version_of
 from .manifests import Record, parsed_facts
 
-NUMERIC_LOSS = 12  # before this version, `loss` also had the text of `keyed_loss`
+TEXT_LOSS = range(2, 12)  # the versions in which `loss` is text, and includes `keyed_loss`
 LAST_UNGATED = 7  # a later sweep's manifest lists its jobs, so it cannot have rows without codes
 SQL_OF_TEXT_LOSS = {
     "loss": "try_cast(loss AS DOUBLE) AS loss",
@@ -67,8 +68,10 @@ class RowUpgrade:
     def changes(self, row: Record) -> Record:
         if self.kind != "deviations":
             return self._gate_columns(row)
-        if row["job"] == "conclusion" and row["result"] is not None:
-            return {"result": json.dumps(_upgraded_conclusion(json.loads(row["result"])))}
+        if row["job"] == "conclusion":
+            # Leave a damaged conclusion as it is, since its reader has the better message.
+            with suppress(LookupError, TypeError, ValueError, AttributeError):
+                return {"result": json.dumps(_upgraded_conclusion(json.loads(row["result"])))}
         return {}
 
     def _gate_columns(self, row: Record) -> Record:
@@ -88,7 +91,7 @@ class RowUpgrade:
     def stored_columns(self, columns: Collection[str]) -> list[str]:
         """Return the columns to read from a file, so that `on_arrow` can make `columns`."""
         needed = [*columns]
-        if self.version < NUMERIC_LOSS and "keyed_loss" in columns:
+        if self.version in TEXT_LOSS and "keyed_loss" in columns:
             needed.append("loss")
         if any(name in columns for name in self.rewritten):
             needed += self.inputs
@@ -114,14 +117,14 @@ class RowUpgrade:
 
     def stored_schema(self, schema: pa.Schema) -> pa.Schema:
         """Return the schema with which Spark reads the files, so that `on_spark` gives `schema`."""
-        if self.version >= NUMERIC_LOSS or "loss" not in schema.names:
+        if self.version not in TEXT_LOSS or "loss" not in schema.names:
             return schema
         return schema.set(schema.get_field_index("loss"), pa.field("loss", pa.string()))
 
     def on_spark(self, frame: Any) -> Any:
         """Return a DataFrame of the table `jobs` in today's form."""
         # Use SQL for the loss. Spark reads every column for `mapInArrow`, even for a narrow query.
-        if self.version < NUMERIC_LOSS and "loss" in frame.columns:
+        if self.version in TEXT_LOSS and "loss" in frame.columns:
             frame = frame.selectExpr(*(SQL_OF_TEXT_LOSS.get(n, f"`{n}`") for n in frame.columns))
         return frame.mapInArrow(self._on_batches, frame.schema) if self.rewritten else frame
 

@@ -141,7 +141,7 @@ def test_the_suggested_check_decides_a_scenario_with_too_many_states(monkeypatch
 def test_unused_code_is_the_same_but_leaves_a_doubt():
     assert compare("unsent.py").returncode == 3
     assert (record()["verdict"], record()["failures"]["first"]) == ("same", [0, 0])
-    assert record()["format"] == "roamcheck-comparison/1"
+    assert record()["format"] == "roamcheck-comparison/2"
     assert record()["unreached"]
     failing, *_ = record()["measures"]
     assert failing["difference"] == 0 < failing["margin"]  # equal pairs are no certainty

@@ -144,6 +144,26 @@ def test_spark_reads_a_loss_that_was_stored_as_text(session, tmp_path, name, los
     )
 
 
+@pytest.mark.parametrize(
+    ("release", "name"),
+    [
+        ("0.5.0", "hunt"),
+        pytest.param("0.7.0", "scopes", marks=pytest.mark.slow),
+        pytest.param("0.6.0", "deviations", marks=pytest.mark.slow),
+        pytest.param("e5db5db", "sweep", marks=pytest.mark.slow),
+    ],
+)
+def test_spark_upgrades_old_rows_as_arrow_does(session, tmp_path, release, name) -> None:
+    folder = copy_sample(release, name, tmp_path)
+    columns = "job", "exit_code", "gate_facts", "warning_codes", "result", "keyed_loss"
+    with open_sweep(str(folder), None) as store:
+        expected = {row["job"]: row for row in store.rows(columns)}
+    with expect_spark_jobs(session), open_sweep(folder.as_uri().replace("///", "/"), session) as store:
+        frame = store.frame().select(*columns)
+        assert {row.job: row.asDict() for row in frame.collect()} == expected
+    assert "old-result" in json.dumps(expected) or "is_partial" in json.dumps(expected)
+
+
 # A grid, since its JSON has the closing table too.
 GRID_HUNT = "sweep --brokers=3,4 --subscribers=1 --moves=6 --strategy=random --seeds=12"
 

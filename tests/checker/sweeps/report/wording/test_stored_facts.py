@@ -9,6 +9,7 @@ from roamcheck import Network, Node
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.papers.families.hunt import make_hunt
 from roamcheck.checker.support.facts import Fact, listing, merged
+from roamcheck.checker.stored.sweeps.manifests import parsed_facts
 from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.wording.limits import stored_facts
@@ -38,7 +39,8 @@ def rows(*records):
 def test_an_old_sweep_has_the_rows_of_a_new_one(heading):
     # No release that stored only text had the line about the test of delivery.
     lines = [line for line in heading() if not line.startswith("then ")]
-    assert rows({"facts": fact_pairs(lines)}) == rows({"bounds": [*map(str, lines)]}) != []
+    parsed = [*parsed_facts(map(str, lines), default="bounds")]
+    assert rows({"facts": fact_pairs(lines)}) == rows({"facts": parsed}) != []
 
 
 def test_punctuation_within_a_phrase_does_not_split_it():

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from roamcheck.checker.hunts.networks.search import Convergence
 from roamcheck.checker.hunts.totals import HuntTotals, RunFacts
+from roamcheck.checker.stored.sweeps.rows import RowUpgrade
 from roamcheck.checker.sweeps.plans.hunts.results import (
     BLOCK_SEEDS,
     Kind,
@@ -143,5 +144,7 @@ def test_a_suspicion_counts_only_against_its_configuration():
 
 
 def test_a_row_of_an_older_release_keeps_its_warnings():
-    totals = tally_of([seed_row(0) | {"warnings": ["an old text"]}]).totals[0]
-    assert (totals.runs, totals.warnings()) == (1, ["an old text"])
+    stored = to_table([seed_row(0) | {"warnings": ["an old text"]}], JOBS)
+    counts = tally_tables([RowUpgrade(version=6, kind="hunt").on_arrow(stored, JOBS)])
+    assert (counts.totals[0].runs, counts.totals[0].warnings()) == (1, ["an old text"])
+    assert counts.lacks_facts

@@ -30,7 +30,7 @@ from roamcheck.checker.sweeps.runners import spark_runner
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores import local_store, parquet
 from roamcheck.checker.sweeps.stores.sharing import FolderMark
-from roamcheck.checker.sweeps.stores.storage import LocalStore
+from roamcheck.checker.sweeps.stores.storage import LocalStore, RemoteStore
 from support import programs
 from support.commands import roamcheck
 from support.guide_queries import queried_shares, reported_shares
@@ -153,15 +153,20 @@ def test_spark_reads_a_loss_that_was_stored_as_text(session, tmp_path, name, los
         pytest.param("e5db5db", "sweep", marks=pytest.mark.slow),
     ],
 )
-def test_spark_upgrades_old_rows_as_arrow_does(session, tmp_path, release, name) -> None:
+def test_spark_upgrades_old_rows_as_arrow_does(
+    session, tmp_path, monkeypatch, release, name
+) -> None:
     folder = copy_sample(release, name, tmp_path)
     columns = "job", "exit_code", "gate_facts", "warning_codes", "result", "keyed_loss"
     with open_sweep(str(folder), None) as store:
         expected = {row["job"]: row for row in store.rows(columns)}
-    with expect_spark_jobs(session), open_sweep(folder.as_uri().replace("///", "/"), session) as store:
+    assert any("old-result" in text or "is_partial" in text for text in map(str, expected.values()))
+    # `open_store` would take a file: URI for a local folder.
+    monkeypatch.setattr("roamcheck.checker.sweeps.report.opening.open_store", RemoteStore)
+    with expect_spark_jobs(session), open_sweep(folder.as_uri(), session) as store:
         frame = store.frame().select(*columns)
         assert {row.job: row.asDict() for row in frame.collect()} == expected
-    assert "old-result" in json.dumps(expected) or "is_partial" in json.dumps(expected)
+        assert store.stored().firsts
 
 
 # A grid, since its JSON has the closing table too.

@@ -8,8 +8,8 @@ import pytest
 from roamcheck import Network, Node
 from roamcheck.checker.hunts.networks.system import load_network_hunt
 from roamcheck.checker.papers.families.hunt import make_hunt
-from roamcheck.checker.support.facts import Fact, listing, merged
 from roamcheck.checker.stored.sweeps.manifests import parsed_facts
+from roamcheck.checker.support.facts import Fact, listing, merged
 from roamcheck.checker.sweeps.plans.assumptions import fact_pairs
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.wording.limits import stored_facts

@@ -44,8 +44,6 @@ def upgraded_manifest(stored: Record, job_key: Callable[..., str]) -> Record:
             _add_readings(entry, asked.get("reading") or {})
         if kind == "closure" and "nodes" not in asked:
             _correct_scope_bounds(entry)
-        if kind != "closure":
-            entry.setdefault("workload", None)
         if kind == "hunt":
             entry.setdefault("curve", entry["label"])
         if kind != "delivery" and "facts" not in entry:

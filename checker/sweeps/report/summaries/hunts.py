@@ -90,7 +90,7 @@ def summarize_hunt(
         hunt["failures"] = rows_of(failures, number)
         hunt["cut_short"] = hunt["violated"] + hunt["suspected"]
         hunt["curve"] = entry["curve"]  # the label without the workload
-        hunt["workload"] = entry["workload"]
+        hunt["workload"] = entry.get("workload")
         hunt["rates"] = failure_rates(hunt, entry["properties"])
         hunt["runs_with_move"] = runs_with_move(rows_of(moves, number))
         failed = {row["property"] for row in hunt["failures"]}

@@ -1,7 +1,8 @@
 """Parse a network's trace file, as this or an earlier release wrote it, for replay.
 
 `network_format.py` describes the format. The replay must compute the digests as the release that
-wrote the file did.
+wrote the file did. Two versions changed more than keys: from version 2 on, a state may have several
+lanes, and from version 3 on, a node with a runtime's internals is hashed by its summary.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, fields, is_dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from types import NoneType
@@ -17,7 +18,6 @@ from typing import Any
 
 from roamcheck.checker.counterexamples.traces.stored.network_format import (
     PYTHON,
-    VERSION_2_KEYS,
     SlotText,
     cached_stored_text,
     exact_digest,
@@ -40,23 +40,19 @@ from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postp
 from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.interface import Model, State
-from roamcheck.model.support.format_versions import parse_release
-from roamcheck.model.support.formats import (
-    NETWORK_TRACE,
-    NETWORK_TRACE_1,
-    NETWORK_TRACE_2,
-    NETWORK_TRACE_3,
-    NETWORK_TRACE_4,
-    NETWORK_TRACE_5,
-)
+from roamcheck.model.support.format_versions import all_versions, parse_release, version_of
+from roamcheck.model.support.formats import NETWORK_TRACE
 from roamcheck.model.support.text import digest_text
-from roamcheck.nodes.objects.forms import RECORD_LENGTH, subterms
-from roamcheck.nodes.snapshot import Digested
-from roamcheck.nodes.values.added_fields import unhashed_names
-from roamcheck.nodes.values.identity import former_canonical
 from roamcheck.nodes.violation import Violation
 
+from .digests import (
+    former_digests,
+    has_unhashed_fields,
+    lacks_released_digest,
+    unsorted_portable_digest,
+)
 from .network_corrections import former_states, had_label, slots_beyond
+from .network_settings import predates_summaries
 
 # The most parallel connections that a file may declare between two nodes. Each enlarges every
 # state, so a damaged file could otherwise exhaust the memory.
@@ -71,6 +67,7 @@ PRIVATE_FIELDS = (
     "the trace has an earlier release's digests of a socket or the like, so only its steps are"
     " compared while a program's attribute holds one; record it again"
 )
+VERSION_2_KEYS = ("lanes", "clocks", "horizon_ticks")
 PLACEHOLDER = re.compile(r"<[^<>]*>")  # how a violation shows an object of a runtime
 TEXT_LISTS = (
     "secrets",
@@ -128,6 +125,11 @@ class NetworkRecording(Recording):
         return self.has_other_secrets or (may_differ and bool(self.inputs.get("portable_digests")))
 
     @property
+    def has_summaries(self) -> bool:
+        """Whether the file hashes summaries of its nodes, and therefore has no exact digests."""
+        return not predates_summaries(self.inputs) and not self.inputs.get("exact_digests")
+
+    @property
     def secrets(self) -> Sequence[str]:
         return self.inputs.get("secrets") or ()
 
@@ -160,16 +162,14 @@ class NetworkRecording(Recording):
         state = tuple(value for slot, value in enumerate(state) if slot not in self.omitted)
         if self.is_lenient and (self.predates_moving_clocks() or lacks_released_digest(state)):
             return True
-        is_detailed = (
-            self.inputs["format"] == NETWORK_TRACE_3 and self.inputs.get("python") == PYTHON
-        )
+        is_detailed = self.has_summaries and self.inputs.get("python") == PYTHON
         if is_detailed and self.is_edited and not super().has_state(number, state):
             return False
         portable = self.inputs.get("portable_digests")
         # Only the portable digests omit the `UNHASHED` fields. Releases up to 0.15 lacked some.
         is_old = parse_release(self.inputs.get("version")) <= (0, 15)
         if portable and (self.is_followed_portably or (is_old and has_unhashed_fields(state))):
-            digests = (portable_digest(state, sorts_classes) for sorts_classes in (True, False))
+            digests = (digest(state) for digest in (portable_digest, unsorted_portable_digest))
             return number < len(portable) and portable[number] in digests
         exact = self.inputs.get("exact_digests") or ()
         if number < len(exact) and "python" not in self.inputs:  # written by release 0.2
@@ -220,7 +220,7 @@ class NetworkRecording(Recording):
             names = " or ".join(f"${name}" for name in self.secrets)
             reason = f"{names} had another value, so only the steps and the property are compared"
             return replace(self, has_other_secrets=True), reason
-        if not self.is_summarized or self.inputs["format"] == NETWORK_TRACE_3:
+        if not self.is_summarized or self.has_summaries:
             return None
         reason = MOVING_CLOCKS if self.predates_moving_clocks() else PRIVATE_FIELDS
         return replace(self, is_lenient=True), reason
@@ -246,51 +246,6 @@ class NetworkRecording(Recording):
         except TypeError:  # not hashable
             return digest_text(value)
         return self.text_cache[key]
-
-
-def lacks_released_digest(value: Any) -> bool:
-    """Return whether a replay cannot reproduce the digest that releases up to 0.4 gave `value`.
-
-    Those releases hashed the private fields of some objects in nodes, such as sockets.
-    """
-    if isinstance(value, Digested):
-        return not value.has_released_digest()
-    if is_dataclass(type(value)):
-        value = tuple(getattr(value, each.name, None) for each in fields(value))
-    return isinstance(value, tuple) and any(map(lacks_released_digest, value))
-
-
-def has_unhashed_fields(value: Any) -> bool:
-    """Return whether `value` contains an instance of a class with `UNHASHED` fields."""
-    if isinstance(value, Digested) and (frozen := value.frozen()):
-        form, references = frozen
-        names = {term[1] for term in subterms(form) if len(term) == RECORD_LENGTH}
-        return any(unhashed_names(references.resolve(name)) for name in names)
-    if is_dataclass(type(value)):
-        if unhashed_names(type(value)):
-            return True
-        value = tuple(getattr(value, each.name, None) for each in fields(value))
-    return isinstance(value, tuple) and any(map(has_unhashed_fields, value))
-
-
-def former_digests(state: State) -> tuple[str, str]:
-    """Return `exact_digest` and `state_digest` as release 0.2 computed them.
-
-    It missed some state, such as a datetime's fold, and that an array is read-only.
-    """
-    state = without_origin(state)
-    encoding = former_canonical(state)
-
-    def text(value: Any) -> str:
-        nonlocal encoding
-        if not isinstance(value, Digested):
-            return digest_text(value, text)
-        former = value.former_digest()
-        encoding = encoding.replace(value.digest.encode(), former.encode())
-        return former
-
-    stored = short_hash(text(state).encode())
-    return short_hash(encoding), stored
 
 
 def loads(text: str, where: str) -> NetworkRecording:
@@ -328,14 +283,8 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
             actual = json.dumps(data.get(key))[:60]
             raise FileError(f"{location}: {key} = {actual} is not valid in the format {marker}")
 
-    is_later = data.get("format") in (
-        NETWORK_TRACE_2,
-        NETWORK_TRACE_3,
-        NETWORK_TRACE_4,
-        NETWORK_TRACE_5,
-        NETWORK_TRACE,
-    )
-    marker = data["format"] if is_later else NETWORK_TRACE_1
+    versions = all_versions(NETWORK_TRACE)
+    marker = data["format"] if data.get("format") in versions else NETWORK_TRACE
     require("format", data.get("format") == marker)
     for key, types in HEADER_TYPES.items():
         require(key, type(data.get(key)) in types)
@@ -351,7 +300,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
         require(key, data.get(key) is None or data[key] > 0)
     if data.get("horizon_ticks") is not None:
         require("tick_microseconds", data.get("tick_microseconds") is not None)
-    elif marker == NETWORK_TRACE_2:  # a version 2 file must have some version 2 key
+    elif version_of(marker) == 2:  # a version 2 file must have some version 2 key
         require("horizon_ticks", any(data.get(key) is not None for key in VERSION_2_KEYS))
     require("initial", data["initial"] >= 0)
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])

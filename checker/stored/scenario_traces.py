@@ -1,4 +1,4 @@
-"""Keep trace files from old releases replayable.
+"""Keep the traces of scenarios that earlier releases wrote replayable.
 
 A *legacy* trace, as from release e5db5db, lacks the key `world` in its header. Two other
 differences need translating:
@@ -15,15 +15,22 @@ to release 0.13, and `find_filter_correction` names them.
 
 from __future__ import annotations
 
-from dataclasses import fields, is_dataclass, replace
+from collections.abc import Container
+from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any
 
+from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.interface import State, Step
+from roamcheck.model.papers.encoding import to_data
 from roamcheck.model.papers.scenario import Assumptions
+from roamcheck.model.papers.scenario.data import BROKERS_APART
+from roamcheck.model.support.format_versions import parse_release, version_of
 from roamcheck.spec.messages import Filters, Message, Sub, Turn, Uns, unwrapped
+from roamcheck.spec.readings import REPAIRED
 from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Broker, Subscriber
+from roamcheck.spec.state import Broker, Subscriber, as_overwritten
 
+OVERWRITTEN = "a variant can no longer change what a subscriber wants or is owed"
 VOLATILE_CRASH = (
     "a volatile crash now also discards the undelivered messages that were due to return to the"
     " crashed broker"
@@ -44,6 +51,64 @@ FILTERS_VERSION = (
     "in mft-pubsub-r, FILTERS now states its version, and a subscriber repeats a SUB if that"
     " version is older than its last change of filters"
 )
+
+
+@dataclass(frozen=True)
+class Writer:
+    """The release that wrote a trace, and what its files have in place of today's values."""
+
+    release: str
+    is_legacy: bool = False
+    # From version 4 on, a variant may add properties, and its writes to the subscriber fields that
+    # properties read are stored apart. Up to release 0.5, it overwrote those fields.
+    has_open_variants: bool = True
+
+    @classmethod
+    def of(cls, marker: str, release: str, assumptions: Container[str]) -> Writer:
+        """Return the writer of a header with this format, version and names of assumptions."""
+        return cls(release, "world" not in assumptions, version_of(marker) >= 4)
+
+    @property
+    def predates_filter_lists(self) -> bool:
+        """Whether the release had no `others` in SUB and UNS, and no `t` in FILTERS."""
+        return parse_release(self.release) <= (0, 13)
+
+    def upgrade_assumptions(self, assume: Assumptions) -> Assumptions:
+        is_apart = self.is_legacy and assume.notice == "apart"
+        return replace(assume, notice=BROKERS_APART) if is_apart else assume
+
+    def recorded_state(self, state: State, has_variant: bool) -> Any:
+        """Return a state as this release represented it, and so hashed it."""
+        values: Any = state
+        if has_variant and not self.has_open_variants:
+            values = tuple(as_overwritten(v) if is_overwritten(v) else v for v in values)
+        return legacy_value(values) if self.is_legacy else values
+
+    def comparable_data(self, consumed: Any, recorded: Any) -> tuple[Any, Any]:
+        """Return a replay's message and the recorded one as JSON, with only this release's keys."""
+        if self.is_legacy:
+            consumed, recorded = legacy_value(consumed), legacy_value(recorded)
+        consumed, recorded = to_data(consumed), to_data(recorded)
+        if self.predates_filter_lists:
+            consumed = without_added_keys(consumed, recorded)
+        return consumed, recorded
+
+    def correction(self, protocol: str, assume: Assumptions, step: TraceStep) -> str | None:
+        """Describe the later fix that may make the replay diverge at `step`, if any."""
+        if not self.has_open_variants and any(map(is_overwritten, (*step.before, *step.after))):
+            return OVERWRITTEN
+        is_old_repair = protocol == REPAIRED and parse_release(self.release) <= (0, 4)
+        if is_old_repair and may_repeat_uns(step.before, step.after):
+            return REPEATED_UNS
+        if self.predates_filter_lists:
+            correction = find_filter_correction(step.before, step.after, step.message)
+            if correction is not None:
+                return correction
+        return find_correction(assume, step.step, step.message) if self.is_legacy else None
+
+
+def is_overwritten(value: object) -> bool:
+    return isinstance(value, Subscriber) and bool(value.overwritten)
 
 
 def upgrade_message(data: Any) -> Any:

@@ -67,9 +67,7 @@ class ProgramSummarizer(Summarizer):
                 return LABELS[item].value
             if (base := item.__bases__[-1]).__module__ in IMITATED_MODULES:
                 return str(vars(item).get("_stored_label", base.__name__))
-        # Releases up to 0.4 hashed a private name here. Record that this digest cannot match the
-        # digest in a trace from those releases.
-        self.is_as_released = False
+        self.has_all_names = False
         return ""
 
     @override

@@ -31,6 +31,17 @@ def newer_version_problem(marker: object, release: object = None) -> str | None:
     return None
 
 
+def version_of(marker: object) -> int:
+    """Return the number in a format's marker, or 0 if the marker is malformed."""
+    return _parse_marker(marker)[1]
+
+
+def all_versions(newest: str) -> list[str]:
+    """Return the marker of each version of a format, from the first to `newest`."""
+    name, number = _parse_marker(newest)
+    return [f"{name}/{each}" for each in range(1, number + 1)]
+
+
 def _parse_marker(marker: object) -> tuple[str, int]:
     match = re.fullmatch(r"([a-z-]+)[/ ](\d{1,9})", marker) if isinstance(marker, str) else None
     return (match[1], int(match[2])) if match else ("", 0)

@@ -69,17 +69,6 @@ def digest(form: Term) -> str:
     return blake2b(form_bytes(form), digest_size=16).hexdigest()
 
 
-def former_form(term: Term) -> Term:
-    """Return a form as release 0.2 would have built it: with no NumPy array marked as read-only."""
-    if type(term) is not tuple:
-        return term
-    match term:
-        case ("native", name, (("ref", str(maker)), ("()", parts), _, *rest), *attributes):
-            if maker.endswith(":read_only_array"):
-                term = NATIVE, name, (*parts, *rest), *attributes
-    return tuple(map(former_form, term))
-
-
 def subterms(terms: Iterable[Term]) -> Iterator[Term]:
     """Yield the tagged terms in `terms` at any depth, without following links."""
     queue = [*terms]

@@ -17,13 +17,11 @@ def saved_trace(folder, *target):
 
 
 @pytest.mark.parametrize(
-    ("target", "version"),
-    [(("two-way-chat",), 2), (("overlap-queue", *SINCE), 2), (("overlap-queue",), 1)],
+    "target", [("two-way-chat",), ("overlap-queue", *SINCE), ("overlap-queue",)]
 )
-def test_trace_replays_and_has_the_oldest_sufficient_format(target, version, tmp_path):
+def test_trace_replays_and_shows_timestamps_only_if_it_has_them(target, tmp_path):
     path = saved_trace(tmp_path, *target)
     header = json.loads(path.read_text(encoding="utf-8").splitlines()[0])
-    assert header["format"] == f"roamcheck-trace/{version}"
     assert header["property"] in roamcheck("replay", path).stdout
     assert ("last timestamp" in roamcheck("replay", path, "--to", "html").stdout) == (
         SINCE[-1] in target
@@ -46,7 +44,7 @@ def test_logs_of_a_tcp_run_validate(target, tmp_path):
     result = roamcheck("run", *target, "--logs", "logs", cwd=tmp_path)
     assert result.returncode == 0, result
     manifest = min(tmp_path.rglob("scenario.toml"))
-    assert "roamcheck-scenario/2" in manifest.read_text(encoding="utf-8")
+    assert "roamcheck-scenario/5" in manifest.read_text(encoding="utf-8")
     assert roamcheck("validate", manifest.parent, cwd=tmp_path).returncode == 0
 
 

@@ -119,7 +119,7 @@ def test_every_version_that_the_source_knows_has_a_sample():
 def test_scenario_keeps_what_its_version_added(version, table):
     shown = json.loads(output_of("scenarios", "show", sample(version), "--json=-"))
     stored = tomllib.loads(sample(version).read_text(encoding="utf-8"))
-    assert shown["format"] == stored["format"]
+    assert shown["format"] == "roamcheck-scenario/5"
     assert shown[table] == stored[table]
 
 

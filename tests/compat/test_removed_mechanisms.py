@@ -1,14 +1,16 @@
 """The readings that take a mechanism out of the repair, which stored traces use."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
-from roamcheck.checker.papers.coverage.ablations import EDITS
-from roamcheck.spec.readings import ABLATIONS
+from roamcheck import load
+from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.checker.stored.removed_mechanisms import EDITS
+from roamcheck.model.papers.scenario import to_toml
+from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck as run
-
-pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
 # Reading, scenario, and a counterexample length that commit e5db5db reports.
 REMOVED_READINGS = [
@@ -33,33 +35,45 @@ REMOVED_READINGS = [
 ]
 
 
+def stored(name, readings, folder):
+    """Return a file with the bundled scenario `name`, and these readings besides its own."""
+    scenario = load_scenario(name)
+    path = folder / "stored.toml"
+    scenario = replace(scenario, readings=(*scenario.readings, *readings.items()), expect=())
+    path.write_text(to_toml(scenario), encoding="utf-8")
+    return path
+
+
 @pytest.mark.parametrize(("reading", "scenario", "prop", "length"), REMOVED_READINGS)
-def test_deprecated_option_that_disables_a_protocol_fix_still_gives_its_counterexample(
+def test_a_stored_scenario_without_a_mechanism_still_gives_its_counterexample(
     reading, scenario, prop, length, tmp_path
 ):
     options = f"--protocol mft-pubsub-r --world ideal --property {prop} --first --json -".split()
-    checked = run(
-        "check", scenario, "--reading", f"{reading}=taken-out", "--traces", tmp_path, *options
-    )
-    record = json.loads(checked.stdout)
-    assert record["readings"][reading] == "taken-out"
+    path = stored(scenario, {reading: "taken-out"}, tmp_path)
+    record = json.loads(run("check", path, "--traces", tmp_path, *options).stdout)
+    assert record["readings"].keys() & EDITS.keys() == {reading}
     assert record["properties"][prop]["length"] == length
     assert run("replay", record["properties"][prop]["trace"]).returncode == 0
 
 
-def test_deprecated_options_that_disable_protocol_fixes_work_together_with_coverage():
-    assert EDITS.keys() == ABLATIONS.keys() == {row[0] for row in REMOVED_READINGS}
-    readings = [f"--reading={name}=taken-out" for name in ABLATIONS]
-    options = ["--protocol=mft-pubsub-r", "--counts", "--json=-"]
-    assert run("check", "merge-from-below", *readings, *options).returncode == 1
+def test_all_removals_work_together_with_coverage(tmp_path):
+    assert EDITS.keys() == {row[0] for row in REMOVED_READINGS}
+    path = stored("merge-from-below", dict.fromkeys(EDITS, "taken-out"), tmp_path)
+    assert run("check", path, "--protocol=mft-pubsub-r", "--counts", "--json=-").returncode == 1
 
 
-@pytest.mark.parametrize("reading", ["reroot-is-nothing", "home-answers"])
-def test_disabling_a_protocol_fix_breaks_the_inductive_proof(reading):
-    options = [
-        "--property=arrow",
-        "--readings=printed",
-        f"--reading={reading}=taken-out",
-        "--json=-",
-    ]
-    assert json.loads(run("prove", "mft-pubsub-r", *options).stdout)["verdict"] != "proved"
+def test_a_mechanism_that_is_left_in_changes_nothing(tmp_path):
+    path = stored("merge-from-below", dict.fromkeys(EDITS, "in"), tmp_path)
+    assert load(path).config.readings == load("merge-from-below").config.readings
+
+
+def test_only_the_repair_can_lose_a_mechanism(tmp_path):
+    with pytest.raises(UsageError, match="applies only to mft-pubsub-r"):
+        load(stored("merge-from-below", {"lost-in-o": "taken-out"}, tmp_path), protocol="modular")
+
+
+@pytest.mark.parametrize("value", ["in", "taken-out"])
+def test_no_option_takes_these_readings(value):
+    done = run("check", "peers-b", "--protocol=mft-pubsub-r", f"--reading=lost-in-o={value}")
+    assert done.returncode == 2
+    assert "unknown reading" in done.stderr

@@ -8,16 +8,16 @@ import roamcheck
 
 SAMPLES = Path(__file__).parent / "samples" / "clocks"
 MODEL = str(SAMPLES / "uptimes.py")
-VERSIONS = {"old-old": 5, "fresh-fresh": 6, "young-young": 6, "fresh-old": 6}
+AGES = ["old-old", "fresh-fresh", "young-young", "fresh-old"]
 
 
-@pytest.mark.parametrize("ages", VERSIONS)
-def test_a_stored_trace_keeps_its_uptimes_and_its_version(ages, tmp_path):
+@pytest.mark.parametrize("ages", AGES)
+def test_a_stored_trace_keeps_its_uptimes_if_it_is_saved_again(ages, tmp_path):
     roamcheck.replay(SAMPLES / f"{ages}.jsonl", MODEL).save(tmp_path / "again.jsonl")
-    assert f"roamcheck-network-trace/{VERSIONS[ages]}" in (tmp_path / "again.jsonl").read_text()
+    assert roamcheck.replay(tmp_path / "again.jsonl", MODEL).warnings == ()
 
 
-@pytest.mark.parametrize("ages", VERSIONS)
+@pytest.mark.parametrize("ages", AGES)
 def test_a_hunt_draws_each_mix_of_uptimes(ages):
     result = roamcheck.hunt(MODEL, nodes=3, params={"ages": ages}, examples=100, first=True)
     assert result["has_other_ages"].trace

@@ -15,16 +15,18 @@ from roamcheck.checker.core.unstated import ASSUMPTIONS
 from roamcheck.checker.counterexamples.traces.stored.recording import Recording
 from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.stored import network_reader
+from roamcheck.checker.stored.network_settings import (
+    former_pairing,
+    possible_worlds,
+    with_former_runtime,
+)
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
-from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
 from roamcheck.model.network import ALL, PROGRAM_SETTINGS, Network
 from roamcheck.model.support.format_versions import parse_release
-from roamcheck.model.support.formats import NETWORK_TRACE_3
-from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
-from roamcheck.nodes.learned import FORMER_SETS, NOTHING_LEARNED, Learned
+from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 
 from .loading import load_network, without_unset
 from .system import UNNAMED, NetworkSystem
@@ -47,12 +49,13 @@ def load_network_recording(
     if name and name not in usual and name in dict(declared_properties(system.network)):
         system = system.select([*usual, name])
     # The state layout depends on two things that a trace may omit: whether nodes open links, and
-    # (in release 0.1) the `world` setting. So try each combination.
+    # the `world` setting. So try each combination.
     variants = [system]
     for former in NetworkHooks.of(system.network).former_keywords():
         variants.append(system.assuming(**former))
-    if "world" not in recording.inputs and not isinstance(target, System):
-        variants += [system.assuming(world=world) for world in WORLDS if world != system.world]
+    if not isinstance(target, System):
+        worlds = possible_worlds(recording.inputs)
+        variants += [system.assuming(world=world) for world in worlds if world != system.world]
     variants += [variant.with_learned(Learned(has_dialling=True)) for variant in variants]
     variants = [as_recorded(variant, recording.inputs) for variant in variants]
     recording = replace(recording, is_edited=is_edited(variants[0], recording))
@@ -98,13 +101,9 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
         learned |= Learned(durations=frozenset({tick}))
     if system.network.blueprints():
         system = replace(system, merges_dicts=ordered_classes is not None, excluded_failures=())
-    if inputs.get("version") == "0.3.0":  # 0.3.0 checked `leads_to` with both pairings
-        system = replace(system, pairing=NodeBinding.DISTINCT | NodeBinding.SAME)
-    if system.runtime.reruns_handlers and "built_sets" not in inputs:  # up to release 0.5
-        learned |= Learned(runtime_settings={FORMER_SETS: 1})
-    if inputs["format"] != NETWORK_TRACE_3:
-        learned = system.runtime.as_released(inputs.get("version"), learned)
-    return system.with_learned(system.runtime.as_stored(learned))
+    if pairing := former_pairing(inputs):
+        system = replace(system, pairing=pairing)
+    return system.with_learned(with_former_runtime(inputs, system.runtime, learned))
 
 
 def with_former_defaults(
@@ -156,7 +155,7 @@ def system_for_network_trace(
     if isinstance(target, NetworkSystem):
         return replace(target, selected=(), learned=NOTHING_LEARNED)
     name = inputs["network"]
-    if match := FILE_TARGET.fullmatch(name):  # release 0.1 stored the file with --checkpoint
+    if match := FILE_TARGET.fullmatch(name):  # an old checkpoint's trace names the file too
         name = match[2] or UNNAMED
     params = {} if isinstance(target, Network) else stored_params(inputs)
     system = load_network(target, params, name)

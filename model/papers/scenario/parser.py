@@ -14,7 +14,7 @@ from tomllib import TOMLDecodeError
 from typing import Final
 
 from roamcheck.model.support import formats
-from roamcheck.model.support.format_versions import newer_version_problem
+from roamcheck.model.support.format_versions import all_versions, newer_version_problem
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable, show
@@ -58,13 +58,7 @@ from .tables import (
 )
 from .validation import validate_scenario
 
-_FORMATS: Final = (
-    FORMAT,
-    formats.SCENARIO_2,
-    formats.SCENARIO_3,
-    formats.SCENARIO_4,
-    formats.SCENARIO,
-)
+_FORMATS: Final = all_versions(FORMAT)  # each version only adds keys
 _KEYS: Final = {  # allowed keys by section; "" is the top level
     "": (
         "format",
@@ -199,7 +193,7 @@ def _read_scenario(
             ("format",),
             actual,
             "unknown format" if actual else "missing",
-            f"this version reads format = {show(FORMAT)} to {show(formats.SCENARIO)}",
+            f"this version reads format = {show(_FORMATS[0])} to {show(FORMAT)}",
         )
     top.reject_unknown_keys(_KEYS[""])
     network = Table(("network",), top.get("network", {}), _KEYS["network"])

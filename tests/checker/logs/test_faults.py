@@ -216,24 +216,13 @@ def test_trace_of_timed_logs_replays(tmp_path):
     assert (replayed.returncode, replayed.stderr) == (0, "")
 
 
-@pytest.mark.parametrize(
-    ("event", "version"),
-    [
-        (take("act", {"do": "act", "connection": 1}), 1),
-        ({**take("a", 1), "connection": 0}, 2),
-        ({"do": "act", "action": 1}, 2),
-        ({"do": "open_failed", "to": "a"}, 2),
-        (take("a", {"kind": "BMIG", "others": []}), 1),
-        (take("a", {"kind": "FRAME", "message": {"kind": "FILTERS", "t": 1}}), 4),
-    ],
-)
-def test_log_is_marked_with_the_oldest_format_that_has_its_lines(event, version, tmp_path):
-    lines = [json.dumps(line) + "\n" for line in (timeout("t"), event)]
+def test_a_log_gets_the_newest_marker_once(tmp_path):
+    lines = [json.dumps(line) + "\n" for line in (timeout("t"), take("a", 1))]
     for line in lines:
         append_log(tmp_path / "a.ndjson", line.encode())
     text = (tmp_path / "a.ndjson").read_text()
     assert text == add_marker("".join(lines))
-    assert json.loads(text.splitlines()[0])["x-format"] == f"roamcheck-log/{version}"
+    assert json.loads(text.splitlines()[0])["x-format"] == "roamcheck-log/4"
 
 
 def test_delivery_may_stand_for_the_retransmission_of_a_lost_frame():

@@ -9,7 +9,6 @@ from roamcheck import Harness, Network, Node, check, probability, simulate, vali
 from roamcheck.app.pages.explorer import Explorer
 from roamcheck.checker.core.results.replay import Execution
 from roamcheck.checker.logs.validation import Conformance
-from roamcheck.checker.logs.writer import LogWriter
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
@@ -100,15 +99,6 @@ def test_a_served_node_logs_its_readings_after_its_restart(tmp_path):
 def test_a_malformed_reading_is_refused(tmp_path, clock):
     with pytest.raises(FileError, match="ndjson:2: clock has "):
         judge(tmp_path, read(7), look(clock))
-
-
-def test_the_version_rises_with_the_first_reading(tmp_path):
-    writer = LogWriter(tmp_path / "a.ndjson", b"")
-    act = {"do": "act", "action": "clock"}
-    for line, version in ({"do": "detach"}, 1), (act, 2), (read(1), 3), (act, 3):
-        writer.write(json.dumps(line).encode() + b"\n")
-        assert f"roamcheck-log/{version}" in writer.path.read_text()
-    writer.close()
 
 
 PINGS = """

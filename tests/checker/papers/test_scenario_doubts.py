@@ -115,10 +115,10 @@ def test_accept_is_written_back_and_changes_no_digest(write):
     assert parse_scenario(to_toml(scenario), where="copy") == scenario
 
 
-def test_trace_omits_accept_and_keeps_its_format(tmp_path):
+def test_trace_omits_accept(tmp_path):
     line = "check subscribe-here-then-there --property routing-converged --traces out"
     assert roamcheck(*line.split(), cwd=tmp_path).returncode == 1
     (path,) = (tmp_path / "out").glob("*.jsonl")
     header = json.loads(path.read_text().splitlines()[0])
-    assert (header["format"], "accept" in header["scenario"]) == ("roamcheck-trace/1", False)
+    assert "accept" not in header["scenario"]
     assert roamcheck("replay", path).returncode == 0

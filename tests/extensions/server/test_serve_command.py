@@ -128,7 +128,7 @@ def test_log_is_continued_after_any_ending(tmp_path, ending):
     writer.close()
     lines = [*map(json.loads, path.read_text().splitlines())]
     assert " ".join(line["do"] for line in lines) == "detach restart left left act left end"
-    assert lines[0]["x-format"] == "roamcheck-log/2"
+    assert lines[0]["x-format"] == "roamcheck-log/4"
 
 
 def test_restart_is_logged_after_a_kill_before_the_first_step(tmp_path):

@@ -84,11 +84,9 @@ def test_budget_that_allows_no_move_gets_a_warning(key, moves):
 
 
 @pytest.mark.parametrize("key", ["subscribe", "unsubscribe", "join"])
-def test_only_a_scenario_with_a_new_key_is_written_in_version_3(key):
+def test_a_scenario_with_a_free_subscription_is_written_back(key):
     item = scenario({key: 1})
-    assert "roamcheck-scenario/3" in to_toml(item)
     assert parse_scenario(to_toml(item), where="late") == item
-    assert "roamcheck-scenario/1" in to_toml(scenario({key: 0}))
 
 
 def test_protocol_without_mobile_subscribers_has_no_joins():
@@ -116,10 +114,9 @@ def test_engines_agree_with_the_reference_explorer():
     assert compiled.explore(model).counts.states == reference.stats.states
 
 
-def test_trace_has_version_3_and_replays(tmp_path):
+def test_trace_replays(tmp_path):
     (tmp_path / "late.toml").write_text(to_toml(MIXED), encoding="utf-8")
     assert roamcheck("check", "late.toml", cwd=tmp_path).returncode == 1
     path = min(tmp_path.rglob("*.jsonl"))
     header = json.loads(path.read_text(encoding="utf-8").splitlines()[0])
-    assert header["format"] == "roamcheck-trace/3"
     assert f"{header['property']} is violated" in roamcheck("replay", path).stdout

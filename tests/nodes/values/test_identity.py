@@ -26,12 +26,12 @@ from roamcheck import ALL, Change, Inject, Network, Note
 from roamcheck.checker.counterexamples.traces.stored import network_format
 from roamcheck.checker.distributed_search.codec import ValueCodec
 from roamcheck.checker.stored import network_reader
+from roamcheck.checker.stored.digests import former_canonical
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.values.identity import (
     attributes,
     canonical,
     clear_cache,
-    former_canonical,
     identity,
 )
 from support.tables import sample

@@ -25,7 +25,7 @@ from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.classes.calls import Tape
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model, Step, StepKind
-from roamcheck.model.support.formats import NETWORK_TRACE_3
+from roamcheck.model.support.formats import NETWORK_TRACE
 from roamcheck.programs.live.calm import Calm
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
 from roamcheck.programs.live.tapes import TapedStart
@@ -39,7 +39,7 @@ def encode_failure(failure: UnconfirmedFailure, system: System, model: Model) ->
     """Return the text of a failure's file. `model` is the guarded model of `system`."""
     assert isinstance(system, NetworkSystem)
     header = {
-        "format": NETWORK_TRACE_3,
+        "format": NETWORK_TRACE,
         **stored_inputs(system, model),
         "lanes": lane_count(model),
         "property": failure.name,

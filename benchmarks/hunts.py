@@ -1,4 +1,4 @@
-"""Measure how soon each strategy of `search`, and `check --first`, finds a known bug.
+"""Measure how soon each strategy of the sampler, and `check --first`, finds a known bug.
 
     python benchmarks/hunts.py [--keep] [--seeds N] [--first-seed N] [NAME…]
 
@@ -122,7 +122,7 @@ STRATEGIES = {
 
 
 def search(system: System, options: SamplingOptions) -> Search:
-    """Sample until the first violation, as `search` does."""
+    """Sample until the first violation, as `hunt --first` does."""
     gc.collect()
     start = process_time()
     builder = system.builder()

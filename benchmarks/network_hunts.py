@@ -27,7 +27,7 @@ def beside_simpy(nodes: int, seeds: int) -> list[str]:
     ours = []
     theirs: dict[str, list[float]] = {name: [] for name in SIMULATIONS}
     for _ in range(ROUNDS):
-        run = run_timed([*HUNT, babel, f"--nodes={nodes}", f"--examples={seeds}"])
+        run = run_timed([*HUNT, babel, f"--nodes={nodes}", f"--seeds={seeds}"])
         steps = json.loads(run.output)["steps"]
         ours.append(steps / run.cpu)
         for name, options in SIMULATIONS.items():

@@ -1,4 +1,4 @@
-"""Three nodes of raftos 0.2.6, for `roamcheck search` and, as a script, for detangle.
+"""Three nodes of raftos 0.2.6, for `roamcheck hunt` and, as a script, for detangle.
 
 Both take the same number of steps, and find nothing: to shrink a failure would take the time. A
 step is a datagram that arrives or a timer that fires; roamcheck counts the timers of a node that

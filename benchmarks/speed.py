@@ -69,9 +69,11 @@ def time_check(case: Case, tool: str = "roamcheck", launch: Launcher = run_roamc
 
 
 def time_search(case: Sampling, launch: Launcher) -> Record:
-    """Time `search`, which exits with 3 if it finds no violation, or `check --deviations`."""
-    exit_code, key = (3, "steps") if case.command == "search" else (0, "transitions")
-    run = launch(case.command, case.model, [*case.options.split(), "--json", "-"], exit_code)
+    """Time `hunt` in one process, or `check --deviations`."""
+    is_hunt = case.command == "hunt"
+    options = [*case.options.split(), *(["--workers=1", "--no-strict"] if is_hunt else [])]
+    run = launch(case.command, case.model, [*options, "--json", "-"], 0)
+    key = "steps" if is_hunt else "transitions"
     return {"steps": json.loads(run.output)[key], **run.costs()}
 
 

@@ -46,7 +46,7 @@ class Sampling:
 
     model: str  # for a hunt, which has none, its `--protocol` option
     options: str
-    command: str = "search"
+    command: str = "hunt"
 
 
 RAFT = "benchmarks/models/raft.py"
@@ -74,10 +74,6 @@ CASES: dict[str, Case | Sampling] = {
         Twin("selective_repeat.pml", "-DSIZE=4 -DITEMS=10", states=10_977),  # and one before start
     ),
     "class-raft": class_nodes(CLASS_RAFT, 42_287),
-    **{
-        f"search-{strategy}": Sampling(CLASS_RAFT, f"--strategy {strategy} --seeds 500")
-        for strategy in ("hypothesis", "random", "swarm")
-    },
     "hunt": Sampling(
         "--protocol=mft-pubsub-r", "--brokers 32 --subscribers 32 --moves 30 --seeds 300"
     ),

@@ -51,7 +51,7 @@ class Runtime:
     """
 
     name: str = "Node"  # the name of the nodes' base class, for error messages
-    deeper_engine: str = ""  # the command to suggest if an exhaustive search hits a limit
+    suits_hunts: bool = False  # whether to suggest a hunt if an exhaustive search hits a limit
     entry_points: Sequence[str] = ()  # the user's methods that the runtime calls
     unrepeatable_advice: str = ""  # shown if a step behaves differently when it runs again
     # Replacements for library functions, by name. Unlike `Node.stubs`, the runtime itself needs

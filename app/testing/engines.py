@@ -10,7 +10,7 @@ from collections.abc import Hashable, Mapping
 from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any
-from warnings import WarningMessage, warn
+from warnings import WarningMessage
 
 import pytest
 
@@ -99,8 +99,6 @@ def state_limit(system: System, question: LocalQuestion) -> int | None:
 
 
 def warn_about_options(config: pytest.Config, question: LocalQuestion) -> None:
-    for text in question.asked.warnings:
-        warn(f"roamcheck: {text}", stacklevel=2)
     for name in question.asked.unused_defaults:
         if name not in ("engine", "accept"):  # these flags need not apply to every test
             note_once(config, f"{suite_flag(name)} has no effect on {question.subject}")

@@ -39,7 +39,7 @@ MEMORY_COLUMNS = [(name, tool, "megabytes", "{:,.0f}") for tool, name in TOOL_NA
 
 
 def cost(run: Record) -> float:
-    """Return the CPU seconds of a check, or of one step of `search`."""
+    """Return the CPU seconds of a check, or of one step of a hunt."""
     return (run["cpu"] + run.get("compile", 0)) / run.get("steps", 1)
 
 
@@ -47,7 +47,7 @@ def median_of(row: Record, tool: str, measurement: str) -> float | None:
     """Return the median over the rounds, or None if it was not measured.
 
     "ratio" is the tool's CPU time, including compilation, over roamcheck's in the same round.
-    For `search`, whose releases may take different steps, it compares the time per step.
+    For a hunt, whose releases may take different steps, it compares the time per step.
     """
     runs = row["runs"].get(tool, [])
     if measurement == "ratio":

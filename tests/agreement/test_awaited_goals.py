@@ -13,6 +13,7 @@ from roamcheck.checker.distributed_search import engine as spark
 from roamcheck.checker.engines import auto
 from support.local_cluster import PicklingCluster
 from support.logs import random_logs, save_logs
+from support.sampling import search
 
 pytestmark = pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 
@@ -99,7 +100,7 @@ SEARCHES = {
     "tabled": api.check,
     "no audit": partial(api.check, audit=0),
     "hunt": partial(api.hunt, examples=3, workers=1),
-    "search": partial(api.search, examples=3),
+    "search": partial(search, examples=3),
 }
 
 
@@ -115,7 +116,7 @@ def require_agreement(search, model, folder, passing_code=0):
 @pytest.mark.parametrize("search", SEARCHES)
 @pytest.mark.parametrize("model", MODELS)
 def test_searches_agree(model, search, tmp_path):
-    passing_code = 3 if search == "search" else 0  # `search` never passes
+    passing_code = 3 if search == "search" else 0  # the sampler alone never passes
     require_agreement(SEARCHES[search], MODELS[model], tmp_path, passing_code)
 
 

@@ -7,11 +7,12 @@ from itertools import pairwise
 
 import pytest
 
-from roamcheck import ALL, Timing, check, replay, search, simulate
+from roamcheck import ALL, Timing, check, replay, simulate
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.memoized.partial_order import attempt
 from support.commands import roamcheck
 from support.random_networks import PLAIN, Style, random_network
+from support.sampling import search
 from support.tables import sample
 
 SEEDS = 30

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from roamcheck import ALL, Network, Node, check, search
+from roamcheck import ALL, Network, Node, check
 from roamcheck.app.cli.reporter import Reporter
 from roamcheck.checker.core.results import early
 from roamcheck.checker.engines import auto, handover, reference
@@ -15,6 +15,7 @@ from roamcheck.checker.verdicts.recorder import PathRecorder
 from support.commands import roamcheck
 from support.endings import COMMAND, closing
 from support.fault_traces import pair
+from support.sampling import search
 
 MODEL = """
 from roamcheck import Network, Node
@@ -169,7 +170,7 @@ def test_early_timeouts_are_mentioned_if_a_node_has_timers():
         ("check", "child-above-parent"),
         ("check", "child-above-parent", "--world", "both", "--max-states", "60"),
         ("check", "m.py", "--max-states", "20"),
-        ("search", "m.py", "--strategy", "swarm", "--examples", "5"),
+        ("hunt", "m.py", "--strategy", "swarm", "--seeds", "5"),
     ],
 )
 def test_piped_output_fits_80_columns(arguments, run, impatient, tmp_path, monkeypatch):
@@ -234,7 +235,7 @@ def test_exception_is_reported_before_the_search_goes_past_it(run, impatient):
 def test_sampled_violation_is_reported_and_then_replaced_by_the_shrunk_one(
     run, impatient, tmp_path
 ):
-    process = run("search", "--strategy", "random", "--examples", "5")
+    process = run("hunt", "--strategy", "random", "--seeds", "5")
     assert re.match(r"small: violated after .*\nstill searching \(Ctrl-C stops; ", process.stderr)
     assert json.loads((tmp_path / TRACE).read_text().splitlines()[0])["length"] == 3
 

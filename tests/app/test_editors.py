@@ -12,7 +12,7 @@ from roamcheck.nodes.handlers import HANDLERS
 from roamcheck.nodes.typed_handlers import Handlers
 
 
-@pytest.mark.parametrize("verb", ["check", "hunt", "search", "sweep"])
+@pytest.mark.parametrize("verb", ["check", "hunt", "sweep"])
 def test_the_declared_keywords_are_those_that_a_function_takes(verb):
     declared = getattr(keywords, f"{verb.title()}Keywords")
     assert declared.__optional_keys__ == Entry(verb, PYTHON).options().keys()

@@ -30,10 +30,10 @@ RUNS = {
     "check examples/two_phase_commit.py --max-states 20": (3, "UNDECIDED"),
     "check examples/programs/payment.py --deviations 0": (0, "PASSED"),
     f"check --brokers 1 --concurrent-moves 1 {REPAIR}": (0, "PASSED"),
-    "search examples/two_phase_commit.py --examples 2": (3, "UNDECIDED"),
-    f"hunt --brokers 2-3 --examples 4 {REPAIR}": (0, "PASSED"),
+    "hunt examples/two_phase_commit.py --seeds 2": (0, "PASSED"),
+    f"hunt --brokers 2-3 --seeds 4 {REPAIR}": (0, "PASSED"),
     "hunt --brokers 3-4 --first": (1, "FAILED"),
-    "hunt examples/rivals/rebeca.py --nodes 2 --examples 3": (0, "PASSED"),
+    "hunt examples/rivals/rebeca.py --nodes 2 --seeds 3": (0, "PASSED"),
 }
 # All that `-v` may hide: counts, and an audit that agrees.
 DETAILS = r".*; [\d.]+ s|audit: .* with the search|\d+ runs? failed .* shrunk"
@@ -157,7 +157,7 @@ def test_the_fixture_takes_each_advised_keyword():
 
 
 def test_a_passing_hunt_names_what_no_run_has_judged(run):
-    block = closing(run(f"hunt {REPAIR} --examples 1 --moves 1 --accept never-judged").stdout)
+    block = closing(run(f"hunt {REPAIR} --seeds 1 --moves 1 --accept never-judged").stdout)
     assert block.word == "PASSED"
     assert "unjudged no-duplicate, delivered, eventual-delivery" in block.text
 

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import check, search, simulate
+from roamcheck import check, simulate
 from roamcheck.app.cli.commands.sweeps.tables import print_fault_models
 from support.commands import roamcheck
 from support.fault_traces import pair
+from support.sampling import search
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "classes"
 

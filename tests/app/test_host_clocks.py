@@ -13,6 +13,7 @@ import pytest
 import roamcheck
 from roamcheck import Network, Node, Program
 from roamcheck.checker.support.interrupts import defer_interrupts
+from support.sampling import search
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no alarms")
 
@@ -195,7 +196,7 @@ PHONE = "roamcheck.examples.classes.phone"
     "work",
     [
         lambda: roamcheck.check(PHONE, seconds=200),
-        lambda: roamcheck.search(PHONE, examples=2),
+        lambda: search(PHONE, examples=2),
         lambda: roamcheck.hunt(protocol="mft-pubsub-r", brokers=3, examples=2, workers=1),
         lambda: roamcheck.check(brokers=2, workers=1, max_states=50),
         interrupt_once,

@@ -5,10 +5,11 @@ from contextlib import nullcontext
 
 import pytest
 
-from roamcheck import ALL, Timing, check, load, replay, search, simulate
+from roamcheck import ALL, Timing, check, load, replay, simulate
 from roamcheck.checker.distributed_search import engine
 from support.commands import roamcheck
 from support.local_cluster import PicklingCluster, comparable_result
+from support.sampling import search
 
 MODEL = """
 from roamcheck import Network, Node

@@ -7,9 +7,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcheck import Network, Node, check, hunt, probability, search
+from roamcheck import Network, Node, check, hunt, probability
 from roamcheck.checker.support.output import output_hidden
 from roamcheck.nodes.analysis.origins import portable_path, short_path
+from support.sampling import search
 
 PAIR = {"a": ["b"], "b": ["a"]}
 

@@ -61,8 +61,8 @@ def test_simulation_finds_no_violation(target, tmp_path):
     ],
 )
 def test_search_finds_a_violation(target, prop, tmp_path):
-    options = ("--property", prop, "--strategy", "swarm", "--examples", 500, "--seed", 1)
-    assert roamcheck("search", *target, *options, cwd=tmp_path).returncode == 1
+    options = ("--property", prop, "--strategy", "swarm", "--seeds", 500, "--seed", 1)
+    assert roamcheck("hunt", *target, *options, cwd=tmp_path).returncode == 1
 
 
 @pytest.mark.parametrize("replay", ["wanted", "since-timestamp"])

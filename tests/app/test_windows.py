@@ -125,7 +125,7 @@ class TestCommands:
         "sweep client-then-broker --out swept",
         "check client-then-broker --engine spark",
         "check program.py",
-        "search program.py",
+        "hunt program.py",
         "check program.py --deviations 1",
     ],
 )

@@ -99,7 +99,7 @@ def on_mig(i, z, m, rules):
 
 protocol = variant("mft-pubsub", replace={alg4.on_mig: on_mig})
 """
-SAMPLE = "--strategy random --examples 2"
+SAMPLE = "--strategy random --seeds 2"
 HUNT = f"{SAMPLE} --workers 1"
 
 # The command, its exit code, a part of its advice, and the exit code of that advice.
@@ -111,14 +111,14 @@ ADVICE = [
     ("check m.py:retries --losses 5", 1, "replay", 0),
     ("check m.py:retries --losses 5 --world both", 1, "replay", 0),
     ("check m.py:retries --losses 5 --checkpoint saved", 1, "replay", 0),
-    ("check m.py:retries --losses 5 --max-states 2", 3, "search", 1),
-    ("check m.py:retries --losses 5 --max-states 2 --world both", 3, "search", 1),
+    ("check m.py:retries --losses 5 --max-states 2", 3, "hunt", 0),
+    ("check m.py:retries --losses 5 --max-states 2 --world both", 3, "hunt", 0),
     ("check m.py:peers --nodes 2 --set most=0", 1, "replay", 0),
     ("check m.py:datagram --deviations 0 --workers 1", 0, "--deviations 1", 0),
     ("check client-migration --protocol same.py --world both", 0, "--world real", 0),
-    (f"search m.py:retries {SAMPLE}", 3, "--seeds 20", 3),
-    (f"search m.py:script {SAMPLE} --steps 5", 3, "--steps 50", 1),
-    (f"search m.py:script {SAMPLE}", 1, "replay", 0),
+    (f"hunt m.py:retries {SAMPLE}", 0, "--seeds 20", 0),
+    (f"hunt client-migration-publish {SAMPLE} --steps 5", 3, "--steps 50", 0),
+    (f"hunt m.py:script {SAMPLE}", 1, "replay", 0),
     (f"hunt m.py:peers {HUNT} --nodes 2-3", 0, "check m.py:peers --nodes 3", 0),
     (f"hunt m.py:peers {HUNT} --nodes 2", 0, "--seeds 20", 0),
     (f"hunt m.py:peers {HUNT} --nodes 2 --set most=0", 1, "replay", 0),

@@ -319,7 +319,7 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
         "prove --filters MODEL",
         "scenarios show MODEL",
         "scenarios validate MODEL",
-        "search MODEL --guide z3 --reach x",
+        "hunt MODEL --reach x",
     ],
 )
 def test_features_for_toml_scenarios_refuse_a_python_model(stored, line):
@@ -370,7 +370,7 @@ def test_prove_refuses_a_python_model_without_a_graph(stored):
         ("check MODEL", "--master local"),
         ("check MODEL --world both", "--checkpoint saved"),
         ("check MODEL --engine reference", "--max-memory 1G"),
-        ("search MODEL --strategy swarm", "--database examples"),
+        ("hunt MODEL --strategy swarm", "--database examples"),
         ("replay TRACE --to itf", "--interactive"),
     ],
 )
@@ -427,7 +427,6 @@ def test_a_value_that_says_what_happens_anyway_is_accepted(stored, line):
 @pytest.mark.parametrize(
     "option", ["--json - --tell all", "--json - --verbose", f"--mutant {MUTANT} --traces out"]
 )
-def test_search_only_warns_of_an_option_without_effect(stored, option):
-    result = run(stored, "scenario", f"search MODEL --seeds 1 {option}")
-    assert result.returncode in (1, 3)
-    assert "has no effect" in result.stderr
+def test_hunt_refuses_an_option_without_effect(stored, option):
+    result = run(stored, "scenario", f"hunt MODEL --seeds 1 {option}")
+    assert_refused(result, "has no effect")

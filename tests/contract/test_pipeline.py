@@ -13,7 +13,7 @@ from support.tables import sample
 
 EDITS = {"scenario": ('at = "b2"', 'at = "b1"'), "network": ("received > 0", "received >= 0")}
 HOLDING = {"scenario": "no-phantom", "network": "bounded"}
-SEARCH = "search --strategy swarm --examples 30"
+SEARCH = "hunt --strategy swarm --seeds 30"
 SIMULATE = "simulate --seeds 30 --moves 0.02"
 FORMS = {
     "text": " is violated, ",

@@ -43,7 +43,7 @@ protocol = variant("mft-pubsub", replace={alg4.on_mig: on_mig})
 NETWORK = "'my code/greeting.py'"
 PROTOCOL = "--protocol 'my code/stuck.py'"
 BROKERS = f"{PROTOCOL} --brokers 2 --kinds client-move"
-SAMPLE = "--strategy random --examples 2"
+SAMPLE = "--strategy random --seeds 2"
 SEEDS = "--strategy random --seeds 2"
 
 
@@ -78,7 +78,7 @@ def commands_on(page):
         f"check {NETWORK}",
         f"check {NETWORK} --nodes 2 --moves 0",
         f"hunt {NETWORK} --nodes 2 {SAMPLE}",
-        f"search {NETWORK} {SAMPLE}",
+        f"hunt {NETWORK} {SAMPLE}",
         f"check client-migration {PROTOCOL}",
         f"check {BROKERS} --concurrent-moves 1",
         f"hunt {BROKERS} --moves 4 {SAMPLE}",

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from roamcheck import Harness, UsageError, check, search, simulate
+from roamcheck import Harness, UsageError, check, simulate
 from roamcheck.app.cli.group import COMMANDS
 from roamcheck.app.pages.server import serve
 from roamcheck.checker.support.options import STRATEGIES
@@ -23,6 +23,7 @@ from support import endings, programs
 from support.commands import roamcheck
 from support.contract import FOLDER
 from support.programs import Server, echo
+from support.sampling import search
 from support.tables import sample
 
 pytest_plugins = ["pytester"]
@@ -40,9 +41,9 @@ REFUSED = {
     "check MODEL --checkpoint saved": "--checkpoint",
     "check MODEL --checkpoint saved --resume": "--checkpoint",
     "check MODEL --set symmetric=true": "symmetric=",
-    "search MODEL --set symmetric=true": "symmetric=",
+    "hunt MODEL --set symmetric=true": "symmetric=",
 }
-ACCEPTED = {"check", "search", "probability", "explore", "replay", "sweep", "report"}
+ACCEPTED = {"check", "hunt", "probability", "explore", "replay", "sweep", "report"}
 WITHOUT_PYTHON_MODELS = {"init", "list", "scenarios", "evaluate", "compare"}
 
 
@@ -139,7 +140,7 @@ def test_sweep_and_its_report():
     assert "is_answered" in run("report out --master none").stdout
 
 
-@pytest.mark.parametrize("engine", ["tabled", "search"])
+@pytest.mark.parametrize("engine", ["tabled", "hunt"])
 def test_the_fixture_inside_a_running_loop_leaves_that_loop_working(roamcheck, engine):
     async def answer(reader, writer):
         writer.write(await reader.readline())
@@ -220,7 +221,7 @@ def model():
 
 @pytest.mark.parametrize(
     "command",
-    ["check", pytest.param("search --examples 10000000 --strategy random", marks=pytest.mark.slow)],
+    ["check", pytest.param("hunt --seeds 10000000 --strategy random", marks=pytest.mark.slow)],
 )
 def test_ctrl_c_keeps_the_violation_found(command, tmp_path):
     (tmp_path / "counter.py").write_text(INTERRUPTED)
@@ -244,7 +245,7 @@ def test_a_model_without_programs_imports_neither_them_nor_asyncio():
     script = """
 import contextlib, sys
 from roamcheck.app.cli import main
-for line in ("check", "check --max-states 5", "search --strategy swarm --examples 5", "simulate"):
+for line in ("check", "check --max-states 5", "hunt --strategy swarm --seeds 5", "simulate"):
     sys.argv[1:] = [*line.split(), "roamcheck.examples.classes.phone"]
     with contextlib.suppress(SystemExit):
         main()

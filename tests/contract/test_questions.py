@@ -1,7 +1,6 @@
 """An option is a field of a question. The answer reads it, and other questions do not ignore it."""
 
 import inspect
-import json
 import re
 import shlex
 import subprocess
@@ -18,7 +17,7 @@ from roamcheck.checker.sweeps.plans.hunts.plan import DEFAULT_SEEDS
 from roamcheck.checker.sweeps.plans.rows import JobLimits
 from roamcheck.spec.readings import NAMED_SETS
 from support.commands import roamcheck as command
-from support.contract import FOLDER, MODELS, MUTANT
+from support.contract import FOLDER, MODELS
 from support.tables import sample
 
 SCENARIO, NETWORK = map(str, MODELS.values())
@@ -35,10 +34,8 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "Enumeration": ("check", [], ENUMERATE),
     "Hunt": ("hunt", [], {"brokers": 2, "examples": 1}),
     "GraphHunt": ("hunt", [GRAPHS], {"nodes": 2, "examples": 1}),
-    "Sample": ("search", [NETWORK], {"examples": 1}),
-    "Costs": ("search", [], {"cost": True, "brokers": 2, "mutant": MUTANT, "examples": 1}),
-    "Reach": ("search", [SCENARIO], {"guide": "z3", "reach": CONDITION}),
-    "Generation": ("search", [], {"generate": 2, "mutant": MUTANT, "moves": 1}),
+    "Sample": ("hunt", [SCENARIO], {"examples": 1}),
+    "Reach": ("hunt", [SCENARIO], {"reach": CONDITION}),
     "GridSweep": ("sweep", [NETWORK], {}),
     "ScenarioSweep": ("sweep", [], ENUMERATE),
     "HuntSweep": ("sweep", [], {"brokers": 2, "seeds": 1}),
@@ -52,9 +49,7 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
 }
 UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
     "Enumeration": {"enumerate"},
-    "Costs": {"cost"},
-    "Reach": {"guide", "first"},
-    "Generation": {"budget"},
+    "Reach": {"first"},
     "DeliverySweep": {"losses"},
     "ModelDeliverySweep": {"losses"},
     "DeviationSweep": {"seconds"},
@@ -116,10 +111,7 @@ def test_one_new_field_reaches_the_command_the_function_and_pytest(monkeypatch):
 @pytest.mark.parametrize(
     "name",
     sample(
-        [
-            pytest.param(name, marks=[pytest.mark.slow] if name == "Generation" else [])
-            for name in SMALLEST
-        ],
+        [*SMALLEST],
         rows=3,
     ),
 )
@@ -165,9 +157,7 @@ def test_the_option_of_another_kind_is_refused(entry):
         if entry.interface != COMMAND and "enumerate" in options:
             targets, options = [SCENARIO], {}
         if (entry, kind_name) == (FIXTURE, "Sample"):
-            options = {"engine": "search"}
-        if (entry.verb, kind_name) == ("hunt", "Sample"):
-            targets = [SCENARIO]
+            options = {"engine": "hunt"}
         if entry.verb in ("sweep", "compare"):
             options = options | {"out": "out"}
         assert type(question_from(entry, targets, options)) is kind
@@ -178,14 +168,13 @@ def test_the_option_of_another_kind_is_refused(entry):
                 continue
             is_own = name in entry.options_of(type(question))
             is_met = (name, example(about)) in question.implied
-            is_ignored = question.asked.is_search and question.asked.warnings
-            assert is_own or is_met or is_ignored, (kind_name, name)
+            assert is_own or is_met, (kind_name, name)
 
 
 def test_the_exceptions_of_each_kind_name_only_options_that_exist():
     options = {name for entry in ENTRIES for name in entry.options()}
     for kind in (kind for entry in ENTRIES for kind in entry.kinds().values()):
-        assert {*dict(kind.implied), *kind.ignored_by_search} <= options
+        assert {*dict(kind.implied)} <= options
 
 
 @pytest.mark.parametrize(
@@ -197,11 +186,11 @@ def test_only_the_default_of_a_suite_may_be_without_effect(options, name):
         question_from(FIXTURE, [NETWORK], options | {name: 5})
 
 
-def test_sizes_beside_a_model_get_a_warning_only_from_the_command(roamcheck):
-    done = command("search", NETWORK, "--brokers=2", "--examples=1", "--strategy=swarm")
-    assert "--brokers has no effect" in done.stderr
+def test_sizes_beside_a_model_are_refused(roamcheck):
+    done = command("hunt", NETWORK, "--brokers=2", "--seeds=1", "--strategy=swarm")
+    assert "--brokers does not apply" in done.stderr
     with pytest.raises(api.UsageError, match="brokers does not apply"):
-        api.search(NETWORK, brokers=2)
+        api.hunt(NETWORK, brokers=2)
     with pytest.raises(pytest.fail.Exception, match="brokers does not apply"):
         roamcheck(NETWORK, brokers=2).holds()
 
@@ -252,16 +241,6 @@ def test_a_test_chooses_its_strategy(roamcheck):
     assert roamcheck(GRAPHS, nodes=2, examples=1, strategy="swarm").result.engine == "swarm"
 
 
-def test_python_compares_costs_as_the_command_does():
-    result = api.search(cost=True, brokers=2, mutant=MUTANT, examples=2)
-    done = command(
-        "search", "--cost", "--brokers=2", "--mutant", MUTANT, "--examples=2", "--json=-"
-    )
-    assert json.loads(json.dumps(result.cost)) == json.loads(done.stdout)["cost"]
-    assert result.exit_code == done.returncode
-    assert result.summary()[:20] in str(result)
-
-
 @pytest.mark.parametrize("verb", VERBS)
 def test_help_fits_a_screen_and_help_all_has_the_rest(verb, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
@@ -270,10 +249,7 @@ def test_help_fits_a_screen_and_help_all_has_the_rest(verb, monkeypatch):
     assert max(map(len, lines)) <= 80
     listed = command(verb, "--help-all").stdout
     flags = {about.spelled(name) for name, about in Entry(verb, COMMAND).options().items()}
-    untaught = "--nodes --regressions --generate --budget --database --no-targets --compare"
-    untaught += " --cost --brokers --subscribers --moves --kinds"
-    hidden = set(untaught.split() if verb == "search" else ())
-    assert {flag for flag in flags if not re.search(rf"\n  {flag}\s", listed)} == hidden
+    assert {flag for flag in flags if not re.search(rf"\n  {flag}\s", listed)} == set()
     keywords = inspect.signature(getattr(api, verb)).parameters
     assert Entry(verb, PYTHON).options().keys() <= keywords.keys()
 

@@ -1,4 +1,4 @@
-"""`--seeds` is the number of runs in every command, and its earlier spellings work unseen."""
+"""`--seeds` is the number of runs in every command."""
 
 import pytest
 
@@ -7,19 +7,6 @@ from support.commands import roamcheck
 from support.endings import closing
 
 MODEL = "roamcheck.examples.two_phase_commit"
-OLD_SPELLINGS = [
-    ("hunt", "--examples", "--help-all"),
-    ("search", "--examples", "--help-all"),
-]
-
-
-@pytest.mark.parametrize(("verb", "old", "help_flag"), OLD_SPELLINGS)
-def test_an_old_spelling_is_a_hidden_name_of_seeds(verb, old, help_flag):
-    params = commands.get_command(None, verb).params
-    assert [param.opts for param in params if old in param.opts] == [["--seeds", old]]
-    for shown in roamcheck(verb, help_flag).stdout, roamcheck(verb, old, "0").stderr:
-        assert "--seeds" in shown
-        assert old not in shown
 
 
 def test_a_sweep_keeps_seeds_and_examples_apart():
@@ -29,9 +16,9 @@ def test_a_sweep_keeps_seeds_and_examples_apart():
         assert (context.params["seeds"], context.params["examples"]) == (2, 5)
 
 
-@pytest.mark.parametrize("given", ["--seeds 2", "--examples=2", "--examples 2 --seeds 2"])
+@pytest.mark.parametrize("given", ["--seeds 2", "--seeds=2"])
 def test_advice_replaces_any_spelling(given, tmp_path):
-    done = roamcheck("search", MODEL, "--strategy=random", *given.split(), cwd=tmp_path)
+    done = roamcheck("hunt", MODEL, "--strategy=random", *given.split(), cwd=tmp_path)
     assert closing(done.stdout).command[3:] == ["--strategy=random", "--seeds", "20"]
 
 

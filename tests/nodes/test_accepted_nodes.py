@@ -6,17 +6,8 @@ from itertools import permutations
 
 import pytest
 
-from roamcheck import (
-    Harness,
-    Inject,
-    LinkDown,
-    LinkUp,
-    ModelError,
-    Network,
-    Node,
-    check,
-    search,
-)
+from roamcheck import Harness, Inject, LinkDown, LinkUp, ModelError, Network, Node, check
+from support.sampling import search
 from support.tables import sample
 
 TOPICS = frozenset({"news", "sport", "weather"})

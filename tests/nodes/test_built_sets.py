@@ -9,9 +9,10 @@ from textwrap import indent
 
 import pytest
 
-from roamcheck import check, replay, search
+from roamcheck import check, replay
 from roamcheck.nodes.guards import set_slots
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
+from support.sampling import search
 from support.tables import sample
 
 PRELUDE = """

@@ -37,7 +37,7 @@ COMMANDS = [
     "check child-above-parent",
     "check peers-b --tell none",
     "check child-above-parent --tell none; {} replay " + TRACE,
-    "search child-above-parent --examples 50 --seed 1 --tell none",
+    "hunt child-above-parent --seeds 50 --seed 1 --tell none",
     "simulate child-above-parent --seeds 5",
     "prove --filters overlap-queue",
     "sweep client-migration --out swept --master none; {} report swept --master none",

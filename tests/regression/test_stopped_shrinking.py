@@ -35,13 +35,13 @@ LOCAL = "sweep --master=none --out=out"
 SWEEP = f"{LOCAL} --seeds=1 {RANDOM}"
 # The model, the command, and the function of the shrinker after whose first call the stop comes.
 KINDS = {
-    "search": ("nodes", f"search --first {RANDOM}", _Shrinker, "delete_chunk"),
-    "search-programs": ("programs", f"search --first {RANDOM}", LiveShrinker, "shrink"),
+    "search": ("fixed_nodes", f"hunt --first {RANDOM}", _Shrinker, "delete_chunk"),
+    "search-programs": ("fixed_programs", f"hunt --first {RANDOM}", LiveShrinker, "shrink"),
     "hunt": ("nodes", f"hunt --nodes=3 --workers=1 {RANDOM}", Shrinker, "try_edit"),
     "hunt-timed": ("timed", f"hunt --nodes=3 --workers=1 {RANDOM}", Shrinker, "try_edit"),
     "hunt-workers": (
         "nodes",
-        f"hunt --nodes=3 --workers=2 --examples=1 {RANDOM}",
+        f"hunt --nodes=3 --workers=2 --seeds=1 {RANDOM}",
         Shrinker,
         "try_edit",
     ),

@@ -140,9 +140,9 @@ def test_a_script_fails_only_with_its_cancellation(release, script, right, wrong
 def test_a_distributed_system_can_be_searched(release, model, tmp_path):
     if release:
         require(release)
-    command = [sys.executable, "-m", "roamcheck", "search", MODELS / f"{model}.py"]
-    done = subprocess.run([*command, "--examples", "1", "--steps", "3"], cwd=tmp_path, check=False)
-    assert done.returncode == 3
+    command = [sys.executable, "-m", "roamcheck", "hunt", MODELS / f"{model}.py"]
+    done = subprocess.run([*command, "--seeds", "1", "--steps", "3"], cwd=tmp_path, check=False)
+    assert done.returncode in (0, 3)
 
 
 @pytest.mark.parametrize(

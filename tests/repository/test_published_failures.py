@@ -75,7 +75,7 @@ def test_init_suggests_hunts_that_find_and_fix_the_loop_of_aodvv2(tmp_path):
     written = roamcheck("init", "--example", "aodvv2", cwd=tmp_path)
     broken, fixed = (shlex.split(line)[1:] for line in written.stdout.splitlines()[1:])
     assert "form a loop" in roamcheck(*broken, cwd=tmp_path).stdout
-    assert roamcheck(*fixed, "--examples", "40", "--strict", cwd=tmp_path).returncode == 0
+    assert roamcheck(*fixed, "--seeds", "40", "--strict", cwd=tmp_path).returncode == 0
 
 
 # a!b: a has a packet for b. a>b: one delivery. a*b: all deliveries. a/b: their link breaks.

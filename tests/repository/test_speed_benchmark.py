@@ -45,8 +45,8 @@ def test_searches_are_compared_per_step():
         "baseline": [{"cpu": 2, "steps": 1_000, "megabytes": 1}],
     }
     row = {"runs": runs, "versions": {}, "processor": "", "cores": 1, "load_average": 0}
-    cells = comparison({"search-swarm": row}).splitlines()[2].replace("|", " ").split()
-    assert cells == ["search-swarm", "3,000", "1.00", "3,000", "500", "6.00×"]
+    cells = comparison({"hunt-network": row}).splitlines()[2].replace("|", " ").split()
+    assert cells == ["hunt-network", "3,000", "1.00", "3,000", "500", "6.00×"]
 
 
 def test_wrong_count_fails_the_benchmark_and_keeps_other_rows(monkeypatch, tmp_path, capsys):

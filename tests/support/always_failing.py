@@ -45,3 +45,11 @@ def timed(graph=PAIR):
 
 def programs(graph=PAIR):
     return Network({name: Sleeper() for name in graph}, links=graph, always=[asleep])
+
+
+def fixed_nodes():
+    return nodes()
+
+
+def fixed_programs():
+    return programs()

@@ -40,13 +40,7 @@ def further_checks(question: Check | Deviations, result: Result) -> Iterator[Com
     elif result.ok and stats.deviations is not None:
         yield again("--deviations", str(stats.deviations + 1), purpose="to go one level deeper")
     elif not stats.complete and stats.states and result.system.trace_files.required_target:
-        from roamcheck.checker.core.diagnosis.sizes import sampling_command
-
-        words = [
-            sampling_command(result.system),
-            str(question.target),
-            *model_flags(question, result),
-        ]
+        words = ["hunt", str(question.target), *model_flags(question, result)]
         yield Command.of(*words, purpose="to go deeper, sample runs instead")
 
 

@@ -139,10 +139,9 @@ def next_command(result: Result, target: str, question: Check | Deviations) -> C
     stats = result.stats
     is_cut_short = stats.interrupted or (stats.time_limit is not None and stats.states > 0)
     is_stopped = not stats.complete and (is_cut_short or stats.diagnosis is not None)
-    engine = result.system.runtime.deeper_engine
-    if not is_stopped or not engine or stats.deviations is not None:
+    if not is_stopped or not result.system.runtime.suits_hunts or stats.deviations is not None:
         return None
-    return Command.of(engine, target, *flags, purpose="to go deeper, sample runs instead")
+    return Command.of("hunt", target, *flags, purpose="to go deeper, sample runs instead")
 
 
 def is_violated_by_loss(result: Result) -> bool:

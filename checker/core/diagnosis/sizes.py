@@ -10,11 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from roamcheck.checker.core.loading.factories import GRAPH
 from roamcheck.checker.core.networks.assumptions import KEYWORDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.system import System
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import Row
 from roamcheck.checker.engines.reference import StopSearch
@@ -31,7 +28,7 @@ from roamcheck.nodes.values.identity import identity
 from .deadline import Deadline
 from .growth import diagnosis_of
 
-SAMPLING_ADVICE = "Random runs get through many ticks sooner: try `roamcheck {}`."
+SAMPLING_ADVICE = "Random runs get through many ticks sooner: try `roamcheck hunt`."
 MIN_FACTOR = 1.5  # a feature that multiplies the states by less is not reported
 # A handler call costs as much as this many states. A count also ends if its calls cost too much.
 STATES_PER_EVALUATION = 4
@@ -104,7 +101,7 @@ def count_states(
                 raise failed.cause from None
         advice = diagnosis_of(builder.system.runtime).size_advice(model)
         if builder.system.scale:
-            advice += (SAMPLING_ADVICE.format(sampling_command(builder.system)),)
+            advice += (SAMPLING_ADVICE,)
         return Count(
             states=len(search.states),
             is_complete=is_complete,
@@ -115,15 +112,6 @@ def count_states(
         )
 
     return builder.with_model(count)
-
-
-def sampling_command(system: System) -> str:
-    """Return the command to advise if a user's model is too large to check.
-
-    `hunt` is much faster on a timed model. But it refuses a `graph` that the user has set.
-    """
-    suits_hunt = isinstance(system, NetworkSystem) and system.scale and GRAPH not in system.params
-    return system.runtime.deeper_engine or ("hunt" if suits_hunt else "search")
 
 
 def factors(

@@ -43,7 +43,7 @@ def keyword_for(match: re.Match[str]) -> str:
     if flag in MAPPINGS:
         entry = f'{{"{name}": {literal(setting)}}}' if equals else ""
         return f"{MAPPINGS[flag]}={entry}"
-    if flag == "--seeds":  # the number of runs of `hunt` and `search`
+    if flag == "--seeds":  # the number of runs of `hunt`
         return f"examples={literal(value)}"
     if flag[2:] in VALUE_FLAGS.split():
         return f"{flag[2:].replace('-', '_')}={literal(value)}"

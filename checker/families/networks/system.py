@@ -80,12 +80,14 @@ def hunt_of(
         topology=topology,
         params=params,
         overrides=overrides,
-        selected=tuple(properties),
+        selected=tuple(properties or (target.selected if isinstance(target, System) else ())),
         import_context=import_context,
     )
+    if subject is None and GRAPH in params:  # the user has fixed the network
+        return replace(hunt, takes_graph=False)
     if takes_graph(hunt):
         if GRAPH in params:
-            source = "--graph gives" if topology else f"{subject or 'a hunt'} draws"
+            source = "--graph gives" if topology else f"{subject} draws"
             raise UsageError(f"{source} the {GRAPH}, so it cannot be set too; leave one out")
         return hunt
     if subject is None:
@@ -104,7 +106,21 @@ def require_python_model(target: object) -> None:
         raise UsageError("--nodes needs a Python model; to hunt a bundled protocol, use --brokers")
 
 
+@record(frozen=True, kw_only=True)
+class LoadedFactory(NetworkFactory):
+    """Stands for a model that `load` has already built, with its parameters."""
+
+    loaded: NetworkSystem
+
+    def system(self, params: Mapping[str, object]) -> NetworkSystem:
+        return self.loaded
+
+
 def factory_of(target: Any, params: Mapping[str, object]) -> NetworkFactory:
+    if isinstance(target, NetworkSystem) and not params:
+        return LoadedFactory(
+            target.name, target.network, target.project, target.file, loaded=target
+        )
     require_python_model(target)
     forget_classes()
     target = os.fspath(target) if isinstance(target, os.PathLike) else target

@@ -1,6 +1,6 @@
 """Hooks through which special nodes, such as asyncio programs, change how random runs are made.
 
-The `Runtime` of such nodes may override them for the `search` and `hunt` commands. The defaults are
+The `Runtime` of such nodes may override them for a hunt and its sampler. The defaults are
 for plain nodes, and are imported on first use.
 """
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 class ExplorerHooks(Hooks):
     def sampling(self) -> Sampling:
-        """Return the object that draws, shrinks and confirms the runs of one `search`."""
+        """Return the object that draws, shrinks and confirms the sampler's runs."""
         from .live_runs import Sampling
 
         return Sampling()

@@ -31,6 +31,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Measure, Model, Property, PropertyKind
 
+from .evidence import Evidence
 from .weights import Weigh, Weights, draw
 
 T = TypeVar("T")
@@ -263,6 +264,7 @@ class Sampler(RunLedger):
         self.examples = examples
         self.max_steps = max_steps
         self.later_outcomes: dict[int, int] = {}  # see `advance`
+        self.evidence: Evidence | None = None  # set to count what the runs on the graph judge
         self.graph_from = examples  # the run count at which runs moved to the graph
 
     @property
@@ -282,6 +284,8 @@ class Sampler(RunLedger):
         self.pause()
         run = self.catching(execute, *arguments)
         self.count(len(run.steps))
+        if self.evidence is not None:
+            self.catching(self.evidence.add, run, self.max_steps)
         self.record(run)
         return run
 

@@ -41,6 +41,7 @@ from roamcheck.model.support import formats
 from roamcheck.nodes.guards.barrier import as_callback
 
 from . import random_walks
+from .evidence import Evidence
 from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
 from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
 
@@ -180,6 +181,8 @@ def search_model(
         stop_at=stop_at,
     )
     sampler.start_time = start_time  # the time limit includes attempts before a rebuild
+    if options.has_gate:
+        sampler.evidence = Evidence()
     live = live_runs(builder, sampler, memory)
     interrupted = run_strategy(
         sampler,
@@ -221,6 +224,7 @@ def search_model(
         examples=sampler.run_count,
         live_examples=sampler.live_runs,
         sampling=options,
+        evidence=sampler.evidence,
     )
     result = make_result(builder, options.strategy, model, {**undecided, **verdicts}, stats)
     if live is not None:

@@ -1,4 +1,4 @@
-"""Store the failing runs of `search --database`, so that the next search tries them first.
+"""Store the failing runs of `hunt --database`, so that the next search tries them first.
 
 A run is stored in a Hypothesis example database as the names of its steps, under its property's
 name. Unlike a random seed, step names keep their meaning however the run is executed, in another

@@ -1,6 +1,6 @@
 """Format the comparison of two protocols' traffic as sentences and table rows.
 
-The protocols are a variant and its base. `search --cost` and the report of a sweep both use this
+The protocols are a variant and its base. `compare` and the report of a sweep both use this
 module.
 """
 

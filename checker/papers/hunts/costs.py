@@ -4,7 +4,7 @@ The data are pairs. The relative change is the ratio of the two totals, since a 
 overweight tiny runs. Its confidence interval comes from the jackknife, which leaves out one pair at
 a time. The usual formula (the delta method) is too narrow for a few pairs of skewed data.
 
-The summary is JSON, so that `search` and the report of a sweep print the same figures.
+The summary is JSON, so that `compare` and the report of a sweep print the same figures.
 """
 
 from __future__ import annotations

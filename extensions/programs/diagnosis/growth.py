@@ -88,7 +88,7 @@ HISTORY_ADVICE = (
 )
 MATTERING_ADVICE = (
     "A property depends on the timers of {}, so do not silence them. A clock_limit checks only the"
-    " first seconds; `search` reaches later ones."
+    " first seconds; `hunt` reaches later ones."
 )
 CLOCK_ADVICE = (
     "The program has turned a clock reading into a plain number, so the absolute time is"

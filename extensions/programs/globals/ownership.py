@@ -8,7 +8,7 @@ listed in the model's `harmless` setting may change, and stays shared.
 To notice changes, `scan` keeps a `Watch`, a shallow copy, of each object that the code can reach.
 All watches are compared after each new step, so the first step that changes a global is caught.
 Only that step is run again. States do not depend on when a global became owned, so `replay` and
-`search` need no list of owned globals.
+the sampler need no list of owned globals.
 
 A program stores only the versions that differ from the import's value, in the dict `changed`, which
 is part of its state. A second dict, `kept`, has data that must last but is not compared. The keys

@@ -1,4 +1,4 @@
-"""Adapt the executor of ordinary node objects to asyncio programs, for `search` and the audit.
+"""Adapt the executor of ordinary node objects to asyncio programs, for sampling and audits.
 
 To return a live node to an earlier state, a new object must get all the node's inputs again, which
 takes a program milliseconds each. Comparing two states of a program is as slow. The subclasses here

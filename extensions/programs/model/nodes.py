@@ -187,7 +187,7 @@ class ProgramNodes(ClassNodes):
         if has_new_settings:
             earlier = self.precision
             self.precision = Precision(self.surroundings, learned.runtime_settings, earlier.reasons)
-            # Keep the warnings about logged errors: `search` does not repeat the runs that logged.
+            # Keep the warnings about logged errors: the sampler repeats no run that logged.
             self.precision.logged = earlier.logged
             self.precision.spans = earlier.spans
         # `is_outdated` says that an import has changed the globals from which programs start.

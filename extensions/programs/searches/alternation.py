@@ -1,7 +1,7 @@
-"""Divide the budget of the `search` command between random runs and a systematic search.
+"""Divide the budget of the sampler between random runs and a systematic search.
 
 The systematic search tries all executions of one level after another. Most bugs need few
-deviations, but a bug in a cluster may need dozens. So `search` begins with levels 0 and 1, and then
+deviations, but a bug in a cluster may need dozens. So sampling begins with levels 0 and 1, and then
 alternates higher levels with random runs. The levels get at most half of the runs, of the steps,
 and of the time.
 """

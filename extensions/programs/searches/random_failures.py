@@ -1,4 +1,4 @@
-"""Find the failures in a random run of `search`, and shrink them.
+"""Find the failures in a random run of the sampler, and shrink them.
 
 These failures have yet to be confirmed. To test liveness, a run ends with a calm phase. Each
 liveness property should *settle* there: become true and stay true. If it does not, that is a

@@ -49,14 +49,14 @@ def run(tmp_path, monkeypatch):
         "check idle.py --set size=2 --set size=1",
         "check idle.py --max-states=9 --max-states 10",
         f"check --enumerate {REPAIR} --brokers 1 --moves 0 --property well-formed",
-        f"hunt {REPAIR} --seeds 1 --examples 20 --workers 1",
+        f"hunt {REPAIR} --seeds 1 --seeds 20 --workers 1",
         f"sweep idle.py --max-states 9 --max-states 10 {SWEEP}",
         f"sweep {REPAIR} --brokers 1 --concurrent-moves 1 --property well-formed {SWEEP}",
         f"sweep idle.py --set size=1 --set size=2 {SWEEP}",
         "check client-migration --reading on-return=reroute --reading on-return=drop",
         "check idle.py --engine spark --conf a=1 --conf a=2",
         "check client-migration mine.py --protocol mft-pubsub-r",
-        "search idle.py --seed 1 --seed 2",
+        "hunt idle.py --seed 1 --seed 2",
         "simulate idle.py --set size=1 --set size=2",
         "probability idle.py --max-states 1 --max-states 2",
         "scenarios show figure-1b --json a --json b",
@@ -138,13 +138,6 @@ def test_a_variant_alone_is_refused_with_what_it_lacks(run):
     assert (done.returncode, "--brokers 2" in done.stderr) == (2, True)
 
 
-def test_a_hunt_of_a_scenario_finds_what_a_search_finds(run):
-    lines = (f"{verb} client-then-broker --seeds 20 --json -" for verb in ("hunt", "search"))
-    hunted, searched = (json.loads(run(line).stdout)["properties"] for line in lines)
-    assert hunted["delivered"]["verdict"] == "violated"
-    assert hunted == searched
-
-
 def test_a_scenario_and_a_model_are_hunted_together(run):
     done = run("hunt client-then-broker idle.py --seeds 20 --workers 1 --json -")
     records = [*map(json.loads, done.stdout.splitlines())]
@@ -176,8 +169,7 @@ protocol = variant(
         "check --brokers 2 --first --max-states 2000",
         f"{ENUMERATE} --at-most 8",
         "hunt --brokers 2-3 --regressions --first --seeds 5 --workers 1",
-        "search client-migration-publish --seeds 5",
-        "search --generate 3 --seeds 5",
+        "hunt client-migration-publish --seeds 5",
     ],
 )
 def test_each_of_several_variants_is_run(run, line):
@@ -220,7 +212,7 @@ def test_a_function_that_no_scenario_has_run_is_named(run, line):
     ("command", "rest"),
     [
         ("check", "mine.py --help"),
-        ("search", "-h mine.py"),
+        ("hunt", "-h mine.py"),
         ("check", "mine.py --help-all"),
         ("hunt", "--no-such-option --help"),
         ("sweep", "mine.py --out --help"),
@@ -248,5 +240,4 @@ class Clock(Node):
 network = Network({name: Clock() for name in "abc"}, latency=0.1)
 """)
     done = run("check timed.py --max-states 5")
-    assert (done.returncode, "roamcheck search" in done.stdout) == (3, False)
-    assert "roamcheck hunt timed.py" in done.stdout
+    assert (done.returncode, "roamcheck hunt timed.py" in done.stdout) == (3, True)

@@ -164,7 +164,7 @@ def test_a_class_node_stops_only_with_the_choices_of_the_trace(tmp_path):
     assert stops(debugged(tmp_path, *commands, options=["--step", "2"])) == ["timeout"]
 
 
-@pytest.mark.parametrize("command", ["check", "search"])
+@pytest.mark.parametrize("command", ["check", "hunt"])
 def test_a_search_skips_a_breakpoint_and_says_so(tmp_path, command):
     (tmp_path / f"{command}ed.py").write_text(CLASSES)
     result = roamcheck(command, f"{command}ed.py", cwd=tmp_path)

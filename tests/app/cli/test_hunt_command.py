@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from roamcheck import hunt, search
+from roamcheck import hunt
 from roamcheck.checker.core.results.result import PropertyResult
 from roamcheck.checker.questions.hunt_verdict import HuntVerdict
 from roamcheck.checker.verdicts.gate import Gate
@@ -19,16 +19,15 @@ SMALL = {"nodes": 2, "examples": 2, "strategy": "swarm"}
 
 
 def test_a_hunt_without_a_failure_passes_as_a_sample(tmp_path):
-    done = roamcheck("hunt", GRAPHS, "--examples=2", "--json=out", cwd=tmp_path)
+    done = roamcheck("hunt", GRAPHS, "--seeds=2", "--json=out", cwd=tmp_path)
     record = json.loads((tmp_path / "out").read_text())
     assert (done.returncode, record["exit_code"], record["hunt"]["nodes"]) == (0, 0, [2, 32])
     assert "not a proof" in done.stdout
     assert record["properties"]["in_step"]["verdict"] == "holds-within"
 
 
-def test_the_function_passes_where_search_stays_undecided():
+def test_the_function_passes_too():
     assert hunt(GRAPHS, **SMALL).assert_holds().judged_runs["in_step"] == 2
-    assert search(GRAPHS, **SMALL).exit_code == 3
 
 
 def test_a_failing_run_fails_the_hunt():
@@ -48,7 +47,7 @@ def test_a_doubt_fails_a_hunt_unless_it_is_accepted():
 
 
 def test_no_run_an_interrupt_or_an_unconfirmed_failure_never_passes():
-    found = search(GRAPHS, **SMALL)
+    found = hunt(GRAPHS, **SMALL).found
 
     def code(**changes):
         return HuntVerdict.of(replace(found, **changes), Gate()).exit_code

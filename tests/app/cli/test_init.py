@@ -114,7 +114,7 @@ def test_routing_example_has_a_bug_that_its_commands_find_and_fix(tmp_path):
     found = roamcheck(*find, "-v", cwd=tmp_path)
     assert found.returncode == 1
     assert "shrunk to 4 nodes and " in " ".join(found.stdout.split())
-    assert roamcheck(*fix, "--examples", "40", cwd=tmp_path).returncode == 0
+    assert roamcheck(*fix, "--seeds", "40", cwd=tmp_path).returncode == 0
     check = suggested(found.stdout)["to check its graph"]
     assert roamcheck(*check[1:], cwd=tmp_path).returncode == 1
 
@@ -125,5 +125,5 @@ def test_babel_example_starves_only_without_requests(tmp_path):
     found = roamcheck(*find, "--nodes", "3-4", cwd=tmp_path)
     assert found.returncode == 1
     assert "converged is violated" in found.stdout
-    fixed = roamcheck(*fix, "--nodes", "3-4", "--examples", "10", "--strict", cwd=tmp_path)
+    fixed = roamcheck(*fix, "--nodes", "3-4", "--seeds", "10", "--strict", cwd=tmp_path)
     assert fixed.returncode == 0

@@ -26,7 +26,7 @@ def passed(folder, *words, limit=20, parameter="moves=2", bound="moves"):
     return done.stdout
 
 
-@pytest.mark.parametrize("words", [["check"], ["hunt", "--examples=3"]])
+@pytest.mark.parametrize("words", [["check"], ["hunt", "--seeds=3"]])
 def test_the_advised_hunt_finds_the_bug_at_the_limit(words, tmp_path):
     _, *advice = shlex.split(passed(tmp_path, *words).splitlines()[-1])
     assert roamcheck(*advice, "--workers=1", "--traces", tmp_path).returncode == 1

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import check, load, search
+from roamcheck import check, hunt, load
 from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
@@ -160,7 +160,5 @@ def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: 
     ],
 )
 def test_hunt_finds_a_loop_of_aodv(bug: str, nodes: str) -> None:
-    result = search(
-        EXAMPLES / "aodv.py", nodes=nodes, params={bug: False}, examples=6000, first=True
-    )
+    result = hunt(EXAMPLES / "aodv.py", nodes=nodes, params={bug: False}, examples=6000, first=True)
     assert result["no_loop"].failed

@@ -34,7 +34,7 @@ expected = {f"{name} --help": 0 for name in COMMANDS} | {
     "init": 0,
     "check protocol.py --max-memory 4G --max-states 5": 3,
     "check client-then-broker --traces found": 1,
-    "hunt --brokers 2 --examples 1 --workers 1 --kinds client-move --protocol mft-pubsub-r": 0,
+    "hunt --brokers 2 --seeds 1 --workers 1 --kinds client-move --protocol mft-pubsub-r": 0,
 }
 for words, code in expected.items():
     done = roamcheck(*words.split())

@@ -14,13 +14,13 @@ from roamcheck import (
     hunt,
     load,
     prove,
-    search,
     simulate,
     start,
     variant,
 )
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.state import Broker
+from support.sampling import search
 
 
 class Tally(Node):

@@ -73,7 +73,7 @@ class TestWatchdog:
             roamcheck.check(network(message))
         assert signal.getsignal(signal.SIGURG) is signal.SIG_DFL
 
-    @pytest.mark.parametrize("function", ["search", "simulate"])
+    @pytest.mark.parametrize("function", ["hunt", "simulate"])
     def test_sampling_timeout_error_names_the_hanging_handler(self, function):
         with pytest.raises(ModelError, match=r"Node.receive did not return .*it is in spin"):
             getattr(roamcheck, function)(network("spin"))

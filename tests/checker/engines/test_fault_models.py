@@ -5,10 +5,11 @@ from itertools import product
 
 import pytest
 
-from roamcheck import check, load, search
+from roamcheck import check, load
 from roamcheck.checker.distributed_search import engine as spark
 from roamcheck.checker.engines.compiled import memory, workers
 from support.local_cluster import PicklingCluster, comparable_result
+from support.sampling import search
 from support.tables import sample
 
 # The server's timer first appears during the search, and needs a finer tick.

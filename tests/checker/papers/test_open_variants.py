@@ -114,7 +114,7 @@ def test_a_radio_that_loses_pub_loses_a_new_carrier(tmp_path):
 def test_an_event_that_waits_in_a_new_field_can_be_stranded_in_a_hunt():
     protocol = variant(BASE, handlers={Pub: store}, broker=Store)
     options = {"properties": ["no-stranded-event"], "examples": 5, "first": True}
-    assert violated(roamcheck.search(protocol=protocol, brokers=1, **options))
+    assert violated(roamcheck.hunt(protocol=protocol, brokers=1, **options))
 
 
 @pytest.mark.parametrize(
@@ -300,7 +300,7 @@ def test_a_hunt_checks_own_properties_after_steps_and_at_the_start():
 
     for options in ({"always": [no_parcel_forward]}, {"when_quiescent": [lonely]}):
         protocol = variant("mft-pubsub-r", **options)
-        result = roamcheck.search(protocol=protocol, brokers=2, examples=3, first=True)
+        result = roamcheck.hunt(protocol=protocol, brokers=2, examples=3, first=True)
         assert violated(result) == {protocol.definition.properties[0].name}
     assert result.traces["lonely"].length == 0
 
@@ -407,5 +407,5 @@ def test_a_hunt_shows_the_messages_in_flight_to_a_property_of_the_net():
         return not net.in_flight
 
     options = {"properties": ["silent"], "examples": 3, "first": True, "strategy": "swarm"}
-    result = roamcheck.search(protocol=variant(BASE, always=[silent]), brokers=2, **options)
+    result = roamcheck.hunt(protocol=variant(BASE, always=[silent]), brokers=2, **options)
     assert result["silent"].failed

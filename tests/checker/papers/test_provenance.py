@@ -70,7 +70,7 @@ def test_every_command_warns_without_importing_the_variant():
     path = saved(*VARIANT)
     Path("it's (my) deaf.py").write_text("raise ImportError")
     for words, code in [
-        (("search", path, "--examples", 1, "--strategy", "swarm"), 3),
+        (("hunt", path, "--seeds", 1, "--strategy", "swarm"), 3),
         (("simulate", path, "--seeds", 1), 0),
         (("probability", path, "--loss", 0.1), 1),
         (("sweep", path, "--master", "none", "--out", "out"), 3),

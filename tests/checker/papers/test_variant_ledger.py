@@ -47,7 +47,7 @@ def test_a_client_that_empties_wants_has_lost_its_subscription(away):
 
 
 def test_a_hunt_reads_the_same_record():
-    result = roamcheck.search(
+    result = roamcheck.hunt(
         protocol=FORGETFUL, brokers=1, kinds=["client-move"], examples=5, first=True
     )
     assert "routing-converged" in violated(result)

@@ -61,7 +61,7 @@ def test_a_farewell_to_the_former_parent_is_no_answer():
 
 def test_hunts_and_scopes_warn_too():
     options = {"protocol": pinging(lambda i: [i.me]), "brokers": 1, "kinds": ["client-move"]}
-    assert strays(roamcheck.search(**options, examples=3))
+    assert strays(roamcheck.hunt(**options, examples=3))
     assert strays(roamcheck.check(**options))
 
 
@@ -89,7 +89,7 @@ def next_hops(i):
 SEARCHES = {
     "scenario": lambda protocol: check("client-migration-publish", protocol),
     "scope": lambda protocol: roamcheck.check(protocol=protocol, brokers=2, kinds=["client-move"]),
-    "hunt": lambda protocol: roamcheck.search(
+    "hunt": lambda protocol: roamcheck.hunt(
         protocol=protocol, brokers=2, examples=5, properties=["well-formed"]
     ),
 }
@@ -134,7 +134,7 @@ def test_a_hunt_replays_an_event_that_only_a_handler_publishes(links):
         sends = () if m.event == "e3" else (Pub("e3"),)
         return clients.ClientReaction(s.accepted(m.event), sends)
 
-    result = roamcheck.search(
+    result = roamcheck.hunt(
         protocol=variant("mft-pubsub-r", subscriber_handlers={Pub: on_pub}),
         assumptions={"client-links": links},
         properties=["no-phantom"],

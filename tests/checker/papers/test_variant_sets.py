@@ -60,7 +60,7 @@ protocol = variant("mft-pubsub", replace={{alg6_bmig.is_closer: is_closer}})
 """
 HUNT = """
 import roamcheck
-result = roamcheck.search(protocol="mine.py", brokers="2-8", seed=6, examples=3)
+result = roamcheck.hunt(protocol="mine.py", brokers="2-8", seed=6, examples=3)
 print(result.stats.transitions, result.warnings, [t.dumps() for t in result.traces.values()])
 """
 

@@ -22,6 +22,7 @@ from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.limits.reading import read_limits
 from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as run
+from support.sampling import search
 
 UNUSED = ["unused-function"]
 # By how much of Algorithm 6 they call. The second calls on_bmig, but not is_closer.
@@ -85,7 +86,7 @@ def test_every_search_warns_of_none_and_notes_some(scenario, expected):
         {"checkpoint": "kept", "resume": True},
     ):
         assert usage(roamcheck.check(scenario, protocol="mine.py", **options)) == expected
-    assert usage(roamcheck.search(scenario, protocol="mine.py", examples=10)) == expected
+    assert usage(search(scenario, protocol="mine.py", examples=10)) == expected
 
 
 def test_an_untested_variant_fails_unless_that_is_accepted():

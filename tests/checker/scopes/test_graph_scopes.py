@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import ALL, Network, Program, check, hunt, replay, search
+from roamcheck import ALL, Network, Program, check, hunt, replay
 from roamcheck.checker.hunts import ladder
 from roamcheck.checker.hunts.networks import hunt_scopes
 from roamcheck.checker.hunts.networks.runs import Shortfall
@@ -185,10 +185,6 @@ def test_a_hunt_only_doubts_a_failure_beyond_at_most():
     result = hunt(f"{MODELS}:pokes", nodes=2, seconds=600, strategy="random")
     assert (result.exit_code, result.warnings[-1].label) == (3, "beyond-bound:low")
     assert "beyond the model's at_most=2" in result.warnings[-1]
-
-
-def test_search_has_no_ladder():
-    assert not hasattr(search(f"{MODELS}:pokes", nodes=2, seconds=0.01), "scopes")
 
 
 def test_graphs_share_no_search_if_their_settings_differ_in_hidden_parts():

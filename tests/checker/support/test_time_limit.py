@@ -14,6 +14,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.support import interrupts, time_limit
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
+from support.sampling import search
 
 AT_ONCE = 1e-9
 COMMIT = "roamcheck.examples.two_phase_commit"
@@ -170,7 +171,7 @@ def test_what_a_handler_makes_of_the_interrupt_is_no_violation(impatient):
     assert_partial(roamcheck.check(counting(Swallowing), seconds=0.5), 3)
 
 
-@pytest.mark.parametrize("run", [roamcheck.check, roamcheck.search])
+@pytest.mark.parametrize("run", [roamcheck.check, search])
 def test_a_build_that_never_ends_is_stopped(impatient, monkeypatch, run):
     system = roamcheck.load(COMMIT)
     monkeypatch.setattr(NetworkBuilder, "with_layout", lambda *_: time.sleep(600))
@@ -179,7 +180,7 @@ def test_a_build_that_never_ends_is_stopped(impatient, monkeypatch, run):
     assert result.to_json()["time_limit"] == 0.05
 
 
-@pytest.mark.parametrize("name", ["check", "search"])
+@pytest.mark.parametrize("name", ["check", "hunt"])
 def test_an_import_that_never_ends_is_stopped(impatient, tmp_path, name):
     (tmp_path / "slow.py").write_text("import time\ntime.sleep(600)\n")
     done = command(name, "slow.py", "--seconds", 0.05, "--json", "-", cwd=tmp_path)

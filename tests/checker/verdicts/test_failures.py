@@ -18,10 +18,10 @@ from roamcheck import (
     Restart,
     check,
     replay,
-    search,
     simulate,
 )
 from roamcheck.checker.engines import auto
+from support.sampling import search
 
 
 @dataclass(frozen=True)

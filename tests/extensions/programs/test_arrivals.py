@@ -4,9 +4,10 @@ import asyncio
 
 import pytest
 
-from roamcheck import ALL, Network, Program, check, search
+from roamcheck import ALL, Network, Program, check
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.runtime.overlaps import BUDGET_SPENT
+from support.sampling import search
 
 
 class Reader(Program):

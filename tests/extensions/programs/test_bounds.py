@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, check, search
+from roamcheck import ModelError, Network, Program, check
+from support.sampling import search
 from support.tables import sample
 
 

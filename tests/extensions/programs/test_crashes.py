@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Crash, ModelError, Network, Program, check, replay, search
+from roamcheck import Crash, ModelError, Network, Program, check, replay
+from support.sampling import search
 from support.tables import sample
 
 CUT = {"crashes": {"a": 1}, "atomic_handlers": False}

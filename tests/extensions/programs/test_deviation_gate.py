@@ -6,13 +6,14 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from roamcheck import ModelError, UsageError, check, load, replay, search
+from roamcheck import ModelError, UsageError, check, load, replay
 from roamcheck.app.cli.commands.check import check as check_command
 from roamcheck.checker.hunts.sampling import sampler
 from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.programs.live.ending import SETTLING
 from roamcheck.programs.searches import interlude
 from roamcheck.programs.searches.deviations import progress
+from support.sampling import search
 
 from .models.gated import (
     Raising,

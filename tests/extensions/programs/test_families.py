@@ -6,7 +6,8 @@ import socket
 
 import pytest
 
-from roamcheck import Network, Program, check, replay, search
+from roamcheck import Network, Program, check, replay
+from support.sampling import search
 from support.tables import sample
 
 DUAL = "dual stack"

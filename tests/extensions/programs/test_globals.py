@@ -330,7 +330,7 @@ def test_classes_that_a_step_defines_are_compared_by_their_members(definition, w
 
 def test_replay_and_search_find_the_globals_again(tmp_path):
     path = write(tmp_path, "LOG = []", LOGGING, "def prop(b): return not LOG")
-    for command in ("check", "search"):
+    for command in ("check", "hunt"):
         traces = tmp_path / command
         assert roamcheck(command, path, "--traces", traces).returncode == 1
         (trace,) = traces.rglob("*.jsonl")

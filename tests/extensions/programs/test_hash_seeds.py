@@ -48,7 +48,7 @@ def python(folder, *arguments, seed=""):
     [
         ("roamcheck check", "", "0"),
         ("roamcheck sweep", "7", "7"),
-        ("-E roamcheck search", "7", "7"),
+        ("-E roamcheck hunt", "7", "7"),
         ("-uI roamcheck check", "", "0"),
         ("roamcheck hunt", "", "0"),
         ("roamcheck simulate", "", "0"),

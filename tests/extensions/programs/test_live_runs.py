@@ -9,13 +9,14 @@ from contextlib import suppress
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, search
+from roamcheck import ModelError, Network, Program
 from roamcheck.checker.hunts.sampling import live_runs
 from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.following import StepFollower
 from roamcheck.programs.searches.random_failures import RandomFailures
 from support.commands import press_ctrl_c
+from support.sampling import search
 from support.tables import sample as sample_rows
 
 from .models import sampled
@@ -124,8 +125,8 @@ def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
             "    return calls(crashes=1, partitions=1, always=[lambda caller: caller.replies"
             " != [b'HELLO\\n', b'']])\n"
         )
-    command = [sys.executable, "-m", "roamcheck", "search", f"{model}:net", "--json", "-"]
-    command += ["--strategy", strategy, "--seed", "3", "--examples", "20", "--compare", "0"]
+    command = [sys.executable, "-m", "roamcheck", "hunt", f"{model}:net", "--json", "-"]
+    command += ["--strategy", strategy, "--seed", "3", "--seeds", "20"]
     results = []
     for hash_seed in "12":
         environment = {**os.environ, "PYTHONHASHSEED": hash_seed}

@@ -7,11 +7,12 @@ import textwrap
 
 import pytest
 
-from roamcheck import ModelError, check, search
+from roamcheck import ModelError, check
 from roamcheck.programs.globals import live_watch
 from roamcheck.programs.globals.live_watch import LiveWatch
 from roamcheck.programs.globals.variables import Container
 from roamcheck.programs.runtime.discarded import COPIES
+from support.sampling import search
 
 pytestmark = pytest.mark.usefixtures("only_random_runs")
 

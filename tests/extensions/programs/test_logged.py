@@ -8,7 +8,8 @@ from types import ModuleType
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, check, search
+from roamcheck import ModelError, Network, Program, check
+from support.sampling import search
 from support.tables import sample
 
 LOG = logging.getLogger(__name__)

@@ -12,8 +12,9 @@ from functools import partial
 
 import pytest
 
-from roamcheck import ModelError, Network, Program, check, replay, search
+from roamcheck import ModelError, Network, Program, check, replay
 from roamcheck.programs.runtime.discarded import COPIES
+from support.sampling import search
 
 
 class Script(Program):

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Network, Node, check, load, replay, search
+from roamcheck import Network, Node, check, load, replay
 from roamcheck.nodes.errors import ModelError
+from support.sampling import search
 from support.tables import sample
 
 LEASES = Path(__file__).parent / "models" / "leases.py"

@@ -127,9 +127,7 @@ def test_only_jobs_that_can_overlap_are_doubted(tmp_path, submit, is_doubted):
     assert result.passes_strict != is_doubted
 
 
-@pytest.mark.parametrize(
-    "command", ["check", "check --deviations 1", "hunt --seeds 20", "search --seeds 20"]
-)
+@pytest.mark.parametrize("command", ["check", "check --deviations 1", "hunt --seeds 20"])
 def test_each_search_doubts_a_race(tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
     racing = program(INCREMENT)

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from roamcheck import Network, Program, replay, search
+from roamcheck import Network, Program, replay
 from roamcheck.checker.core.results import recorded
 from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.sampling.sampler import Sampler
@@ -16,6 +16,7 @@ from roamcheck.programs.live.confirmation import confirmer, following
 from roamcheck.programs.searches import random_failures
 from roamcheck.programs.searches import random_runs as runs
 from support.commands import press_ctrl_c
+from support.sampling import search
 
 pytestmark = pytest.mark.usefixtures("only_random_runs")
 STARTS = []
@@ -342,7 +343,7 @@ def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
 def test_a_suspicion_fails_a_test(roamcheck):
     network = Network({"c": Counting()}, eventually_always=[never])
     with pytest.raises(pytest.fail.Exception, match="never is suspected"):
-        roamcheck(network, engine="search", examples=1, steps=5).holds()
+        roamcheck(network, engine="hunt", examples=1, steps=5).holds()
 
 
 def test_a_slow_property_that_flickers_is_not_suspected():

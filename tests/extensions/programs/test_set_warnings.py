@@ -4,8 +4,9 @@ import sys
 
 import pytest
 
-from roamcheck import check, search
+from roamcheck import check
 from support.one_program import OneProgram
+from support.sampling import search
 from support.tables import sample
 
 sees_copies = pytest.mark.skipif(sys.version_info >= (3, 13), reason="list(s) bypasses the watch")

@@ -125,9 +125,7 @@ def test_either_end_can_rule_out_a_short_read(tmp_path, node):
     assert check(write(tmp_path, READ, **{node: "tcp_segment = ALL"})).passes_strict
 
 
-@pytest.mark.parametrize(
-    "command", ["check --deviations 1", "hunt --seeds 20 --first", "search --seeds 20"]
-)
+@pytest.mark.parametrize("command", ["check --deviations 1", "hunt --seeds 20 --first"])
 def test_other_searches_try_a_short_read(tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
     assert roamcheck(*command.split(), write(tmp_path, READ)).returncode == 1

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from roamcheck import Network, Program, replay, search
+from roamcheck import Network, Program, replay
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned, RebuildWith
@@ -13,6 +13,7 @@ from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.replays import LiveShrinker
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
+from support.sampling import search
 
 pytestmark = pytest.mark.usefixtures("only_random_runs")
 MODEL = """
@@ -34,7 +35,7 @@ def walk():
     return Network({"walker": Walker()}, always=[straight])
 """
 RUN = "roamcheck-traces/walk.straight.unconfirmed.jsonl"
-SEARCH = "search", "walk.py", "--strategy", "random", "--first"
+SEARCH = "hunt", "walk.py", "--strategy", "random", "--first"
 GATE = "check", "walk.py", "--deviations", "1", "--first"
 
 

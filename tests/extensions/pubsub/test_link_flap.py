@@ -97,7 +97,7 @@ def test_order_needs_a_separate_queue_for_new_events(broker):
 
 
 def test_a_hunt_awaits_the_returns_too():
-    options = "--examples", "30", "--nodes", "2-3", "--set", "moves=4", "--set", "events=6"
+    options = "--seeds", "30", "--nodes", "2-3", "--set", "moves=4", "--set", "events=6"
     assert run("hunt", f"{__file__}:bridges", *options, "--property", "no_loss").returncode == 0
 
 

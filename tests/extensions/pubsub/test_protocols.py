@@ -44,7 +44,7 @@ def test_an_event_that_was_not_asked_for_is_a_phantom():
 
 
 def hunted(name, folder, *options):
-    sizes = "--nodes", 2, "--examples", 6, "--steps", 300
+    sizes = "--nodes", 2, "--seeds", 6, "--steps", 300
     return command("hunt", f"{MODELS}:{name}", *sizes, *options, cwd=folder)
 
 

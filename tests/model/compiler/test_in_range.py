@@ -16,9 +16,9 @@ from roamcheck import (
     Send,
     check,
     hunt,
-    search,
     simulate,
 )
+from support.sampling import search
 
 STAR = [("s", "a"), ("s", "b")]
 GO = Inject("s", "go")

@@ -12,7 +12,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from roamcheck import Inject, ModelError, Network, Node, check, search
+from roamcheck import Inject, ModelError, Network, Node, check
+from support.sampling import search
 
 MOVES = [Inject("a", 1), Inject("b", 2)]
 VACUOUS = "reads nothing of the state"

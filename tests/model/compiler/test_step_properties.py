@@ -15,7 +15,6 @@ from roamcheck import (
     Restart,
     check,
     replay,
-    search,
     simulate,
     validate,
 )
@@ -25,6 +24,7 @@ from roamcheck.checker.loader import load
 from roamcheck.model.compiler.predicates.step_properties import StepChecks
 from support.commands import roamcheck as command
 from support.logs import random_logs, save_logs
+from support.sampling import search
 
 
 @dataclass(frozen=True)

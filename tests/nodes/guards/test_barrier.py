@@ -259,14 +259,14 @@ def test_sampled_programs_change_nothing_late_in_a_run_or_after_it(way, ending, 
         ["async def main(self):", "for _ in range(25): await asyncio.sleep(1)", ending]
     )
     path = outside.model(network(f"class N(Program):\n    {main}", "N()", ""), *WAYS[way])
-    done = roamcheck("search", path, "--strategy", "swarm", "--examples", "3", cwd=path.parent)
+    done = roamcheck("hunt", path, "--strategy", "swarm", "--seeds", "3", cwd=path.parent)
     COPIES.collect()
     outside.assert_unchanged()
     assert (done.returncode == 2) == (ending == "harm()" and way not in ON_OWN_DISK), done.stderr
 
 
 @pytest.mark.parametrize("kind", ["frozen node", "class node"])
-@pytest.mark.parametrize("command", ["search", "simulate", "run", "probability"])
+@pytest.mark.parametrize("command", ["hunt", "simulate", "run", "probability"])
 def test_other_commands_change_nothing(command, kind, outside):
     path = outside.model(kind, *WAYS["print"])
     done = roamcheck(command, path, *(["--loss", "0.1"] if command == "probability" else []))

@@ -1,6 +1,6 @@
 """Check the executions of `check --deviations` closely enough to justify a verdict of `holds`.
 
-The random runs of `search` claim nothing, so they take shortcuts that may miss a failure. Here
+The sampler's random runs claim nothing, so they take shortcuts that may miss a failure. Here
 every property is fully evaluated in every state. The profile hook also watches every step, so that
 the *guards*, which detect side effects and nondeterminism, know all code that runs.
 

@@ -239,10 +239,8 @@ def test_enumerate_rejects_bad_input_in_one_line(
         ("scenarios", *SMALL),
         ("prove", "modular"),
         (
-            "search",
+            "hunt",
             "figure-1b",
-            "--guide",
-            "z3",
             "--reach",
             "a PUB is in flight on the link that falls",
         ),

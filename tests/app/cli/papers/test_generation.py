@@ -1,6 +1,5 @@
 """`--generate` draws feasible scenarios with every kind of move, within the bounds."""
 
-import json
 from random import Random
 from unittest.mock import patch
 
@@ -20,8 +19,6 @@ from roamcheck.checker.papers.enumeration.space import (
     scenario_moves,
     to_scenario,
 )
-from roamcheck.checker.papers.random_scenarios import GenerationLimits
-from roamcheck.checker.sweeps.plans.scenarios.sources import generate_sources
 from roamcheck.model.papers.scenario import as_data, from_data
 from support.brute_force import everything_takes_part
 from support.commands import roamcheck
@@ -131,35 +128,8 @@ def test_bounds_that_cannot_be_honoured_are_refused(tmp_path, options, message):
     assert message in result.stderr
 
 
-def test_released_seed_keeps_its_scenarios_and_is_not_resumed_with_others(tmp_path):
+def test_a_sweep_is_not_resumed_with_the_scenarios_of_another_seed(tmp_path):
     roamcheck(*SWEEP, "--generate=4", "--seed=0", cwd=tmp_path)
-    result, scenarios = planned(tmp_path, "--generate 4 --seed 0 --resume")
-    released = generate_sources(GenerationLimits(4, brokers=3), 0, ["mft-pubsub"])
-    assert scenarios == [source.scenario for source in released]
-    assert "add --moves" in result.stderr
-    result, _ = planned(tmp_path, "--generate 4 --resume")
+    result, _ = planned(tmp_path, "--generate 4 --seed 1 --resume")
     assert result.returncode == 2
     assert "checksum of the scenarios" in result.stderr
-
-
-def test_search_generates_the_moves_that_it_is_asked_for(tmp_path):
-    line = ["search", "--generate=20", "--moves=2", "--kinds=link-down,merge", "--json=-"]
-    result = roamcheck(*line, "--examples=20", cwd=tmp_path)
-    drawn = json.loads(result.stdout.splitlines()[0])["generated"]
-    assert result.returncode == 1
-    assert "link-down" in json.dumps(drawn)
-    assert "migrate" not in json.dumps(drawn)
-    assert roamcheck(*line, "--budget=1", cwd=tmp_path).returncode == 2
-
-
-def test_search_generates_scenarios_for_a_variant(tmp_path):
-    (tmp_path / "closer.py").write_text(
-        "from roamcheck import variant\n"
-        "from roamcheck.spec.algorithms import alg6_bmig\n"
-        "def is_closer(i, s, h, h_j, rules):\n"
-        "    return h_j <= i.stamp(s).h\n"
-        "protocol = variant('mft-pubsub', replace={alg6_bmig.is_closer: is_closer})\n"
-    )
-    line = ["search", "--generate=2", "--protocol=closer.py", "--moves=0", "--examples=2"]
-    result = roamcheck(*line, "--json=-", cwd=tmp_path)
-    assert (result.returncode, json.loads(result.stdout)["drawn"]) == (3, 2)

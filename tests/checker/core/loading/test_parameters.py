@@ -112,7 +112,7 @@ def test_a_misfit_is_passed_with_advice_that_works(parameter, text):
 
 @pytest.mark.parametrize(
     "command",
-    ["check", "check --nodes 2", "hunt --nodes 2 --examples 2 --workers 1 --strategy swarm"],
+    ["check", "check --nodes 2", "hunt --nodes 2 --seeds 2 --workers 1 --strategy swarm"],
 )
 def test_a_result_has_the_warning_and_the_other_networks(command):
     done = roamcheck(*f"{command} mine.py --set plain=2 --strict --json -".split())

@@ -9,22 +9,12 @@ from ewd840 import ewd840
 from lossy_link import lossy_link
 from phone import call
 
-from roamcheck import (
-    ALL,
-    Inject,
-    Network,
-    Open,
-    ReplayMismatch,
-    UsageError,
-    check,
-    load,
-    replay,
-    search,
-)
+from roamcheck import ALL, Inject, Network, Open, ReplayMismatch, UsageError, check, load, replay
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
 from roamcheck.checker.engines import reference
 from roamcheck.checker.verdicts.verdict import Violated
+from support.sampling import search
 from support.tables import sample
 
 EXAMPLES = Path(__file__).parents[4] / "examples"

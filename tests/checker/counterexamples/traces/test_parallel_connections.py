@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from roamcheck import ALL, Inject, Network, Node, check, replay, search, simulate
+from roamcheck import ALL, Inject, Network, Node, check, replay, simulate
 from roamcheck.app.cli.commands.interactive_replay import Session
 from roamcheck.app.pages import export as pages
 from roamcheck.checker.counterexamples.presenter import export
@@ -16,6 +16,7 @@ from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.simulator.scheduler import Scheduler
 from support.fault_traces import scripted, walk
+from support.sampling import search
 from support.tables import sample
 
 

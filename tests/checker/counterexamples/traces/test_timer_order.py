@@ -2,7 +2,8 @@
 
 import pytest
 
-from roamcheck import Network, Node, check, search
+from roamcheck import Network, Node, check
+from support.sampling import search
 
 
 class Route(Node):

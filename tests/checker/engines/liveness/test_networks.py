@@ -8,6 +8,7 @@ import roamcheck
 from roamcheck import ALL, LATER, Inject, Network
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.liveness import lasso
+from support.sampling import search
 from support.tables import sample
 
 
@@ -200,4 +201,4 @@ def test_environment_action_that_never_happens_gives_a_warning(check):
 def test_idle_timer_does_not_hide_a_deadlock_from_at_rest(check):
     network = automaton({0: [1, 2], 1: [], 2: [2]}.get, when_quiescent=[finished])
     check(network).assert_violated("finished", within=1)
-    roamcheck.search(network, strategy="random", examples=20).assert_violated("finished")
+    search(network, strategy="random", examples=20).assert_violated("finished")

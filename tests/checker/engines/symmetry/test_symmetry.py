@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Inject, ModelError, Network, Node, check, load, replay, search
+from roamcheck import Inject, ModelError, Network, Node, check, load, replay
+from support.sampling import search
 
 ROOT = Path(__file__).parents[4]
 NAMES = ("a", "b", "c")

@@ -1,4 +1,4 @@
-"""`search --nodes` and `sweep --nodes`, from the command line, Python and pytest."""
+"""`hunt --nodes` and `sweep --nodes`, from the command line, Python and pytest."""
 
 import inspect
 import json
@@ -22,6 +22,7 @@ from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS
 from support.probes import network_of
+from support.sampling import search
 from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = str(FOLDER / "graphs.py")
@@ -150,7 +151,7 @@ def short_hunts(request, monkeypatch):
 
 
 def hunt(target, **options):
-    return api.search(target, **{"nodes": "2-8", "strategy": "swarm", "examples": 30} | options)
+    return search(target, **{"nodes": "2-8", "strategy": "swarm", "examples": 30} | options)
 
 
 def by_job(rows):
@@ -161,7 +162,7 @@ def by_job(rows):
 
 def test_a_failure_is_shrunk_and_its_commands_work(tmp_path):
     out = tmp_path / "result.json"
-    process = roamcheck("search", MODEL, *FAULTY, "--first", "--traces", tmp_path, "--json", out)
+    process = roamcheck("hunt", MODEL, *FAULTY, "--first", "--traces", tmp_path, "--json", out)
     [finding] = json.loads(out.read_text())["findings"]
     assert (process.returncode, finding["nodes"], finding["moves"]) == (1, 4, 1)
     assert f"shrunk to 4 nodes and {finding['length']} steps" in process.stdout
@@ -238,8 +239,8 @@ def test_the_trace_of_an_unfinished_run_is_saved_and_replays(tmp_path):
         "    nodes = {name: Restless(near) for name, near in graph.items()}\n"
         "    return Network(nodes, graph, when_quiescent=[is_any])\n"
     )
-    limits = "--nodes=5", "--examples=1", "--steps=300"
-    process = roamcheck("search", model, *limits, "--traces", tmp_path)
+    limits = "--nodes=5", "--seeds=1", "--steps=300"
+    process = roamcheck("hunt", model, *limits, "--traces", tmp_path)
     assert "to replay the trace of the warning" in process.stdout
     [trace] = tmp_path.glob("*.unfinished_run.jsonl")
     assert roamcheck("replay", trace, "--model", model).returncode == 0
@@ -308,7 +309,7 @@ def test_a_function_that_ignores_its_graph_gets_a_warning():
         ((MODEL, "--nodes=3", "--property=in_stop"), "unknown property"),
     ],
 )
-@pytest.mark.parametrize("command", ["search", "sweep --master=none --out=out"])
+@pytest.mark.parametrize("command", ["hunt", "sweep --master=none --out=out"])
 def test_bad_input_gets_one_line(command, arguments, words, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     process = roamcheck(*command.split(), *arguments)
@@ -425,5 +426,5 @@ def test_shrinking_keeps_a_node_that_a_property_names():
         nodes = {name: Counter(near) for name, near in graph.items()}
         return Network(nodes, graph, always=[lambda n03: n03.heard < 1])
 
-    [finding] = api.search(named, nodes="7-8", examples=3, first=True).findings
+    [finding] = api.hunt(named, nodes="7-8", examples=3, first=True).findings
     assert len(finding.graph) == 4

@@ -65,14 +65,14 @@ def test_trace_replays_and_suggested_check_fails():
 
 
 def test_pass_has_no_doubt_and_suggests_no_graphs():
-    done = command("hunt", "relays.py", "--set=at_most=2", "--examples=3", "--strict")
+    done = command("hunt", "relays.py", "--set=at_most=2", "--seeds=3", "--strict")
     assert (done.returncode, done.stderr) == (0, "")
     assert "the model's own network of 4 nodes" in done.stdout
     assert "--nodes" not in done.stdout
 
 
 def test_bursts_are_not_said_to_use_a_smaller_network():
-    done = command("hunt", "relays.py", "--set=at_most=1000", "--examples=1", "-v")
+    done = command("hunt", "relays.py", "--set=at_most=1000", "--seeds=1", "-v")
     [row] = [line for line in done.stdout.splitlines() if line.startswith("  bursts")]
     assert "has up to" in row
 

@@ -121,7 +121,7 @@ def test_a_stamp_fails_a_hunt_even_if_the_clock_is_rarely_read(imported):
     file = imported(
         {"message": "Bundle()", "read": "if self.seen: self.now = time.time()"}
     ).__file__
-    hunt = "hunt", file, "--nodes=2", "--examples=5", "--strict"
+    hunt = "hunt", file, "--nodes=2", "--seeds=5", "--strict"
     assert command(*hunt).returncode == 3
     assert command(*hunt, "--set", "harmless=['Bundle.created']").returncode == 0
 

@@ -301,11 +301,6 @@ def test_the_fixture_tries_the_faults(roamcheck):
         roamcheck(reconnect, nodes="2-3", examples=32).holds()
 
 
-def test_search_makes_no_trials():
-    result = api.search(reconnect, nodes="2-3", examples=32)
-    assert not result.warning_traces
-
-
 def test_a_move_beyond_at_most_and_a_smaller_network_are_notes():
     def model(graph):
         nodes = {"a": Node(), "b": Node(), **{name: Node() for name in [*graph][3:]}}

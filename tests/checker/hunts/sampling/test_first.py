@@ -1,14 +1,15 @@
-"""`search --first` ends with the run that decides the exit code."""
+"""`hunt --first` ends with the run that decides the exit code."""
 
 import json
 
 import pytest
 
-from roamcheck import Inject, Network, Node, Program, search
+from roamcheck import Inject, Network, Node, Program
 from roamcheck.checker.executions.shrinking import _Shrinker
 from roamcheck.checker.support import winding_up
 from support.commands import press_ctrl_c
 from support.commands import roamcheck as command
+from support.sampling import search
 
 
 class Log(Node):
@@ -61,14 +62,14 @@ def test_a_search_of_programs_stops():
 
 
 def test_a_search_of_a_scenario_stops():
-    record = json.loads(command("search", "broker-migration-far", "--first", "--json=-").stdout)
+    record = json.loads(command("hunt", "broker-migration-far", "--first", "--json=-").stdout)
     failed = [prop for prop in record["properties"].values() if prop["required"] and prop["breach"]]
     assert {prop["found_in_example"] for prop in failed} == {record["examples"]}
 
 
 def test_an_assertion_about_another_property_samples_on(roamcheck):
     def stopped():
-        model = roamcheck(logs(one_is_late, unsorted), engine="search", first=True)
+        model = roamcheck(logs(one_is_late, unsorted), engine="hunt", first=True)
         assert model.violated("one_is_late").result["unsorted"].undecided
         return model
 

@@ -5,7 +5,7 @@ import random
 import pytest
 from hypothesis.database import DirectoryBasedExampleDatabase
 
-from roamcheck import LATER, Network, Node, check, search
+from roamcheck import LATER, Network, Node, check
 from roamcheck.checker.core.live import known_states, networks
 from roamcheck.checker.core.live.observer import Observer
 from roamcheck.checker.hunts.sampling import live_runs
@@ -13,6 +13,7 @@ from roamcheck.checker.hunts.sampling import search as sampling
 from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.nodes.errors import ModelError
 from support.commands import press_ctrl_c
+from support.sampling import search
 from support.tables import sample
 
 SEEN = []

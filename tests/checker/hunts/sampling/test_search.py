@@ -1,4 +1,4 @@
-"""Randomized search: the lazy graph, strategies, shrinking, replay and the `search` command."""
+"""Randomized search: the lazy graph, strategies, shrinking, replay and the hunt of a scenario."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from hunt_mutants import bundled_config
 
-from roamcheck import Network, Node, load, search
+from roamcheck import Network, Node, load
 from roamcheck.app.cli.commands.hunt import progress_text
 from roamcheck.checker.core.results.replay import build_trace
 from roamcheck.checker.counterexamples.traces.spaces import ReferenceSpace
@@ -59,6 +59,7 @@ from roamcheck.model.papers.measures import measures
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.ideal_world import ideal_config
+from support.sampling import search
 from support.toys import (
     Rm,
     Tm,
@@ -498,11 +499,11 @@ def test_shrunk_trace_is_compared_with_shortest_bfs_trace() -> None:
 
 def test_search_prints_and_saves_a_replayable_trace(tmp_path: Path) -> None:
     process = roamcheck(
-        "search",
+        "hunt",
         "hunt-far-move",
         "--world",
         "ideal",
-        "--examples",
+        "--seeds",
         "300",
         "--seed",
         "4",
@@ -523,17 +524,15 @@ def test_search_prints_and_saves_a_replayable_trace(tmp_path: Path) -> None:
 
 
 def test_search_command_rejects_both_as_value_of_the_world_flag(tmp_path: Path) -> None:
-    process = roamcheck("search", "hunt-far-move", "--world", "both", cwd=tmp_path)
+    process = roamcheck("hunt", "hunt-far-move", "--world", "both", cwd=tmp_path)
     assert process.returncode == 2
     assert "'both' is not one of 'real', 'ideal'" in process.stderr
 
 
 def test_search_with_z3_guide_reaches_condition(tmp_path: Path) -> None:
     process = roamcheck(
-        "search",
+        "hunt",
         "child-above-parent",
-        "--guide",
-        "z3",
         "--reach",
         "a BMIG of b4 is in flight when b3 migrates",
         "--json",
@@ -547,14 +546,14 @@ def test_search_with_z3_guide_reaches_condition(tmp_path: Path) -> None:
 @pytest.mark.parametrize("strategy", ["hypothesis", "swarm"])
 def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path: Path) -> None:
     args = (
-        "search",
+        "hunt",
         "hunt-there-and-back",
         "client-migration",
         "--world",
         "ideal",
         "--strategy",
         strategy,
-        "--examples",
+        "--seeds",
         "100",
         "--json",
         "-",
@@ -579,18 +578,16 @@ def test_search_json_is_deterministic_except_for_seconds(strategy: str, tmp_path
 @pytest.mark.parametrize(
     ("args", "code"),
     [
-        (["client-migration", "--examples", "50"], 3),
-        (["hunt-far-move", "--property", "hop-count-exact", "--examples", "50"], 1),
+        (["client-migration", "--seeds", "50"], 0),
+        (["hunt-far-move", "--property", "hop-count-exact", "--seeds", "50"], 1),
         (["broker-migration", "--protocol", "phoenix"], 3),  # not applicable
-        (["hunt-far-move", "nosuch", "--examples", "5"], 2),
+        (["hunt-far-move", "nosuch", "--seeds", "5"], 2),
     ],
 )
 def test_search_command_exit_code_reflects_the_outcome(
     args: list[str], code: int, tmp_path: Path
 ) -> None:
-    assert (
-        roamcheck("search", *args, "--compare", "0", "--json", "-", cwd=tmp_path).returncode == code
-    )
+    assert roamcheck("hunt", *args, "--json", "-", cwd=tmp_path).returncode == code
 
 
 @pytest.mark.parametrize(
@@ -598,29 +595,16 @@ def test_search_command_exit_code_reflects_the_outcome(
     [
         (["nosuch"], "no such file and no bundled scenario"),
         (["hunt-far-move", "--property", "nosuch"], "unknown property 'nosuch'"),
-        (["hunt-far-move", "--mutant", "nosuch", "--compare", "0"], "unknown mutant 'nosuch'"),
-        (["hunt-far-move", "--examples", "0"], "not in the range"),
+        (["hunt-far-move", "--mutant", "nosuch"], "unknown mutant 'nosuch'"),
+        (["hunt-far-move", "--seeds", "0"], "not in the range"),
         (["hunt-far-move", "--strategy", "luck"], "'luck' is not one of"),
-        (
-            ["hunt-far-move", "--strategy", "swarm", "--no-targets"],
-            "--no-targets is an option of --strategy hypothesis",
-        ),
         (
             ["hunt-far-move", "--strategy", "random", "--database", "d"],
             "--database is an option of --strategy hypothesis",
         ),
-        ([], "Missing argument 'MODEL…'"),
         (
-            ["hunt-far-move", "--guide", "z3"],
-            "--guide z3 and --reach CONDITION must be used together",
-        ),
-        (
-            ["hunt-far-move", "--reach", "b3 migrates"],
-            "--guide z3 and --reach CONDITION must be used together",
-        ),
-        (
-            ["hunt-far-move", "--guide", "z3", "--reach", "b3 migrates", "--strategy", "swarm"],
-            "--strategy does not apply to --guide z3",
+            ["hunt-far-move", "--reach", "b3 migrates", "--strategy", "swarm"],
+            "--strategy does not apply to a hunt for a condition",
         ),
         (["hunt-far-move", "--database", "afile"], "name a writable folder"),
         (["hunt-far-move", "--traces", "afile"], "name a writable folder"),
@@ -630,7 +614,7 @@ def test_search_rejects_bad_input_in_one_line(
     args: list[str], message: str, tmp_path: Path
 ) -> None:
     (tmp_path / "afile").write_text("")
-    process = roamcheck("search", *args, cwd=tmp_path)
+    process = roamcheck("hunt", *args, cwd=tmp_path)
     assert (process.returncode, process.stdout) == (2, "")
     (line,) = process.stderr.splitlines()
     assert line.startswith("roamcheck: error: ")
@@ -642,9 +626,9 @@ def test_interrupted_search_reports_partial_results(tmp_path: Path) -> None:
         sys.executable,
         "-m",
         "roamcheck",
-        "search",
+        "hunt",
         "peers-e",
-        "--examples",
+        "--seeds",
         "1000000",
         "--database",
         "kept",
@@ -683,7 +667,7 @@ def test_progress_line_fits_80_columns() -> None:
 def test_a_search_makes_no_cache_folder_and_leaves_hypothesis_its_own(tmp_path):
     script = """
 import os, hypothesis, roamcheck
-roamcheck.search("child-above-parent", examples=5, seed=1)
+roamcheck.hunt("child-above-parent", examples=5, seed=1)
 assert os.listdir() == [] and "HYPOTHESIS_STORAGE_DIRECTORY" not in os.environ
 print(hypothesis.settings(derandomize=False).database)
 """

@@ -8,7 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, rule, run_state_machine_as_test
 
-from roamcheck import hunt, search
+from roamcheck import hunt
+from support.sampling import search
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
 SEARCHES = {

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import search
+from roamcheck import hunt
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
@@ -63,5 +63,5 @@ def test_extra_messages_that_put_off_a_cycle_of_the_base_are_not_blamed():
 
 def test_a_cycle_of_the_variant_is_blamed():
     options = {"brokers": 2, "properties": "eventual-quiescence", "examples": 5, "first": True}
-    [finding] = search(protocol="mine.py:endless", regressions=True, **options).findings
+    [finding] = hunt(protocol="mine.py:endless", regressions=True, **options).findings
     assert (finding.blame, finding.outcome.failed) == ("own", True)

@@ -1,6 +1,6 @@
 """A variant that only reorders messages is not blamed for a race that its base loses too."""
 
-from roamcheck import search
+from roamcheck import hunt
 
 VARIANTS = """
 from roamcheck import variant
@@ -23,7 +23,7 @@ dropping = replaying(lambda queue: queue[:0:-1] or queue)
 def blamed(tmp_path, name):
     (tmp_path / "mine.py").write_text(VARIANTS)
     protocol = f"{tmp_path / 'mine.py'}:{name}"
-    result = search(protocol=protocol, brokers="2-4", regressions=True, examples=100)
+    result = hunt(protocol=protocol, brokers="2-4", regressions=True, examples=100)
     return {finding.name for finding in result.findings if finding.blame == "own"}
 
 

@@ -38,10 +38,9 @@ def beside_variants(tmp_path_factory, monkeypatch):
 @pytest.mark.parametrize(
     "line",
     [
-        f"hunt {SIZES} --examples 3",
-        f"hunt {SIZES} --examples 3 --regressions",
-        f"search {SIZES} --examples 3 --regressions",
-        "search crash-then-reached-again --examples 3 --property never_alone",
+        f"hunt {SIZES} --seeds 3",
+        f"hunt {SIZES} --seeds 3 --regressions",
+        "hunt crash-then-reached-again --seeds 3 --property never_alone",
         "check crash-then-reached-again --property never_alone",
         "check --brokers 2 --concurrent-moves 1 --kinds link-down",
     ],

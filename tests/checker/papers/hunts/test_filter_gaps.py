@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from roamcheck import check, load, replay, search, variant
+from roamcheck import check, hunt, load, replay, variant
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.drawing import ScenarioDriver
 from roamcheck.checker.papers.hunts.hunter import Hunter
@@ -28,7 +28,7 @@ def hunter_of(protocol=REPAIR, brokers="2-32", **options):
 
 @pytest.mark.parametrize(("mutant", "seed"), OLD_BUGS.items())
 def test_a_default_hunt_finds_an_old_bug_and_its_scenario_keeps_the_rest(mutant, seed):
-    result = search(protocol=REPAIR, brokers="2-32", mutant=mutant, seed=seed, examples=1)
+    result = hunt(protocol=REPAIR, brokers="2-32", mutant=mutant, seed=seed, examples=1)
     result.assert_violated("delivered")
     scenario = result.findings[0].scenario
     assert check(load(scenario, mutant=mutant))["delivered"].failed
@@ -139,7 +139,7 @@ def drops_queues_with_a_link():
 def test_a_hunt_catches_a_cheat_and_its_finding_stands_alone(cheat, name, tmp_path):
     protocol = cheat()
     options = {"brokers": "2-4", "moves": 30, "strategy": "swarm", "examples": 300, "first": True}
-    result = search(protocol=protocol, properties=[name], **options)
+    result = hunt(protocol=protocol, properties=[name], **options)
     [finding] = result.findings
     assert (finding.name, finding.base) == (name, "holds")
     assert check(load(finding.scenario, protocol=protocol))[name].failed

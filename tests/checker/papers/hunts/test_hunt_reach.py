@@ -182,9 +182,9 @@ def test_recovery_from_many_losses_is_not_taken_for_an_endless_run():
 @pytest.mark.parametrize(
     ("options", "code"),
     [
-        ("--radio silent --moves 1 --examples 500", 1),
-        ("--radio silent --moves 2 --examples 500", 1),
-        ("--moves 1 --examples 100", 0),
+        ("--radio silent --moves 1 --seeds 500", 1),
+        ("--radio silent --moves 2 --seeds 500", 1),
+        ("--moves 1 --seeds 100", 0),
     ],
 )
 def test_one_move_suffices_to_fail_on_a_silent_radio(options, code, tmp_path, monkeypatch):

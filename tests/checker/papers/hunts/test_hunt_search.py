@@ -8,7 +8,7 @@ from textwrap import indent
 
 import pytest
 
-from roamcheck import UsageError, check, load, replay, search
+from roamcheck import UsageError, check, hunt, load, replay
 from roamcheck.checker.hunts import search as hunting
 from roamcheck.checker.papers.families import findings
 from roamcheck.checker.papers.families.runs import BrokerRun
@@ -62,10 +62,10 @@ def write_variant(body, function="mftr_alg2_events.retain", parameters="i, e, s,
     Path("mine.py").write_text(text)
 
 
-def hunt(options):
+def hunted(options):
     """Return the process and its JSON."""
     brokers = [] if "--brokers" in options else ["--brokers=2-4"]
-    process = command("search", *brokers, "--json=out.json", "-v", *options.split())
+    process = command("hunt", *brokers, "--json=out.json", "-v", *options.split())
     return process, json.loads(Path("out.json").read_text())
 
 
@@ -87,7 +87,7 @@ def printed_commands(process):
 )
 def test_a_hunt_finds_a_faulty_variant_unaided(change):
     write_variant(*change)
-    result = search(protocol="mine.py", brokers="2-6", examples=20_000, first=True)
+    result = hunt(protocol="mine.py", brokers="2-6", examples=20_000, first=True)
     [finding] = result.findings
     result.assert_violated(finding.name)
     assert len(finding.scenario.brokers) <= 6
@@ -100,14 +100,14 @@ def test_a_hunt_finds_a_faulty_variant_unaided(change):
         ("", "", {"replay": 0, "check": 1}),
         ("--protocol mine.py --world ideal", "return i", {"replay": 0, "check": 1}),
         ("--protocol mine.py", "raise KeyError(s)", {"replay": 0, "check": 1}),
-        # The search is offered with acknowledged links, and then finds nothing.
-        ("--protocol mft-pubsub-r --radio silent", "", {"replay": 0, "check": 1, "search": 3}),
+        # The hunt is offered with acknowledged links, and then finds nothing.
+        ("--protocol mft-pubsub-r --radio silent", "", {"replay": 0, "check": 1, "hunt": 0}),
         ("--protocol simple-routing --mutant rp16-1-l2-not-stored", "", {"check": 1}),
     ],
 )
 def test_the_printed_commands_reproduce_the_failure(options, body, codes):
     write_variant(body)
-    process, record = hunt(f"--first {options}")
+    process, record = hunted(f"--first {options}")
     [finding] = record["findings"]
     assert process.returncode == 1
     assert record["runs"] == finding["found_in_example"] == finding["seed"] + 1
@@ -125,7 +125,7 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
 )
 def test_a_finding_says_whether_the_variant_is_to_blame(options, body, base, words):
     write_variant(body)
-    process, record = hunt(f"--first {options}")
+    process, record = hunted(f"--first {options}")
     assert [finding["base"] for finding in record["findings"]] == [base]
     assert words in process.stdout
     assert ("inherited ones can hide it" in process.stdout) == (base == "fails")
@@ -133,18 +133,18 @@ def test_a_finding_says_whether_the_variant_is_to_blame(options, body, base, wor
 
 def test_search_and_sweep_share_the_spellings_of_radio():
     def heading(options):
-        process = command("search", "--brokers=2", "--examples=1", "--tell=none", *options.split())
+        process = command("hunt", "--brokers=2", "--seeds=1", "--tell=none", *options.split())
         return process.stdout.partition("each run")[0]
 
     assert heading("--radio silent:2") == heading("--radio silent --losses 2")
     assert heading("--radio silent:2") != heading("--radio silent")
-    assert command("search", "--brokers=2", "--radio=silent:2", "--losses=1").returncode == 2
+    assert command("hunt", "--brokers=2", "--radio=silent:2", "--losses=1").returncode == 2
     sweep = "sweep --brokers 2 --seeds 1 --radio silent --master none --out out --json -"
     assert json.loads(command(*sweep.split()).stdout)["hunts"][0]["radio"] == "silent:3"
 
 
 def test_a_run_counts_against_every_property_that_it_violates():
-    process, record = hunt("--brokers 2-8 --examples 12 --seed 5 --tell all")
+    process, record = hunted("--brokers 2-8 --seeds 12 --seed 5 --tell all")
     counts = record["failing_runs"]
     assert counts["eventual-delivery"] == counts["delivered"] > 0
     assert counts["routing-converged"] >= counts["no-routing-loop"] > 0
@@ -161,7 +161,7 @@ def test_a_run_counts_against_every_property_that_it_violates():
 
 
 def test_a_failure_that_shrinking_loses_is_shrunk_by_itself():
-    result = search(brokers="2-8", seed=LOSES_A_FAILURE, examples=1)
+    result = hunt(brokers="2-8", seed=LOSES_A_FAILURE, examples=1)
     assert result.shrunk_runs > result.cut_short_runs == 1
     assert all(result[name].failed and result[name].trace for name in result.failing_runs)
 
@@ -187,17 +187,17 @@ def test_the_fixture_passes_no_property_that_a_finding_violates(roamcheck, found
 
 
 def test_a_hunt_overwrites_no_edited_scenario():
-    path = Path(hunt("--first")[1]["findings"][0]["scenario"])
-    assert hunt("--first")[1]["findings"][0]["scenario"] == str(path)
+    path = Path(hunted("--first")[1]["findings"][0]["scenario"])
+    assert hunted("--first")[1]["findings"][0]["scenario"] == str(path)
     path.write_text("# edited")
-    [finding] = hunt("--first")[1]["findings"]
+    [finding] = hunted("--first")[1]["findings"]
     assert path.read_text() == "# edited"
     assert Path(finding["scenario"]).read_text() == finding["toml"]
 
 
 def test_most_failures_are_only_counted(monkeypatch):
     monkeypatch.setattr(ScenarioHunter, "shrunk_per_kind", 1)
-    result = search(brokers=3, examples=100, properties="no-routing-loop")
+    result = hunt(brokers=3, examples=100, properties="no-routing-loop")
     assert result.shrunk_runs <= 3 < result.failing_runs["no-routing-loop"]
     collect_garbage()
     before = sum(type(value) is BrokerRun for value in gc.get_objects())
@@ -208,8 +208,8 @@ def test_most_failures_are_only_counted(monkeypatch):
 
 
 def test_one_run_repeats_the_seed_of_a_finding():
-    [found] = search(brokers=3, moves=2, seed=5, first=True).findings
-    [again] = search(brokers=3, moves=2, seed=found.seed, examples=1).findings
+    [found] = hunt(brokers=3, moves=2, seed=5, first=True).findings
+    [again] = hunt(brokers=3, moves=2, seed=found.seed, examples=1).findings
     assert again.trace.dumps() == found.trace.dumps()
 
 
@@ -223,17 +223,17 @@ def test_different_seeds_share_no_later_runs():
 def test_seconds_alone_lifts_the_limit_on_runs(monkeypatch):
     monkeypatch.setattr(hunting, "DEFAULT_RUNS", 3)
     monkeypatch.setattr(hunting, "monotonic", count().__next__)
-    assert hunt("--protocol mft-pubsub-r")[1]["runs"] == 3
-    assert hunt("--protocol mft-pubsub-r --moves 10-30 --seconds 50")[1]["runs"] > 3
-    assert hunt("--protocol mft-pubsub-r --seconds 50 --examples 2")[1]["runs"] == 2
+    assert hunted("--protocol mft-pubsub-r")[1]["runs"] == 3
+    assert hunted("--protocol mft-pubsub-r --moves 10-30 --seconds 50")[1]["runs"] > 3
+    assert hunted("--protocol mft-pubsub-r --seconds 50 --seeds 2")[1]["runs"] == 2
 
 
 def test_only_an_explicit_limit_cuts_a_run_short():
-    options = "--protocol mft-pubsub-r --brokers 16 --moves 30 --examples 5"
-    process, record = hunt(options)
+    options = "--protocol mft-pubsub-r --brokers 16 --moves 30 --seeds 5"
+    process, record = hunted(options)
     assert process.returncode == 3
     assert record["longest"] > 200
-    assert hunt(f"{options} --steps 9")[1]["longest"] == 9
+    assert hunted(f"{options} --steps 9")[1]["longest"] == 9
 
 
 def test_a_finding_is_saved_at_once_and_survives_ctrl_c(monkeypatch):
@@ -246,7 +246,7 @@ def test_a_finding_is_saved_at_once_and_survives_ctrl_c(monkeypatch):
         return run(self, seed)
 
     monkeypatch.setattr(Hunter, "run", run_until_saved)
-    process, record = hunt("")
+    process, record = hunted("")
     assert process.returncode == 130
     assert "violated with seed" in process.stderr
     assert command("replay", record["findings"][0]["trace"]).returncode == 0
@@ -263,7 +263,7 @@ def test_an_interrupt_while_shrinking_keeps_the_failure(monkeypatch, interrupts,
         return original(*arguments)
 
     monkeypatch.setattr(ScenarioHunter, "examine", examine)
-    result = search(brokers=3, seed=1)
+    result = hunt(brokers=3, seed=1)
     [name] = result.failing_runs
     assert (result.exit_code, result[name].status) == (130, status)
 
@@ -273,7 +273,7 @@ def test_a_failure_that_does_not_replay_is_an_error(monkeypatch):
         raise ReplayMismatch("another state")
 
     monkeypatch.setattr(findings, "verdict_of", disagree)
-    process, record = hunt("--examples 10")
+    process, record = hunted("--seeds 10")
     assert process.returncode == 4
     assert {finding["verdict"] for finding in record["findings"]} == {"unknown"}
 
@@ -290,7 +290,7 @@ def test_a_failure_that_does_not_replay_is_an_error(monkeypatch):
 )
 def test_an_impure_variant_is_refused(body, culprit):
     write_variant(body)
-    process, record = hunt("--protocol mine.py --examples 200")
+    process, record = hunted("--protocol mine.py --seeds 200")
     assert (process.returncode, process.stdout) == (2, "")
     assert culprit in record["error"]
     assert not Path("written").exists()
@@ -310,14 +310,14 @@ def test_an_impure_variant_is_refused(body, culprit):
     ],
 )
 def test_bad_options_are_refused_in_one_line(options, message):
-    process = command("search", *options.split())
+    process = command("hunt", *options.split())
     assert (process.returncode, process.stderr.count("\n")) == (2, 1)
     assert message in process.stderr
 
 
 @pytest.mark.parametrize("brokers", ["2-3", (2, 3), range(2, 4)])
 def test_the_api_takes_sizes_in_several_forms_and_writes_nothing(brokers):
-    bounds = search(brokers=brokers, kinds=["migrate"], examples=3).to_json()["hunt"]
+    bounds = hunt(brokers=brokers, kinds=["migrate"], examples=3).to_json()["hunt"]
     assert (bounds["brokers"], bounds["kinds"]) == ([2, 3], ["migrate"])
     assert [*Path().iterdir()] == []
 
@@ -333,7 +333,7 @@ def test_the_api_takes_sizes_in_several_forms_and_writes_nothing(brokers):
 )
 def test_the_api_refuses_bad_keywords(name, value):
     with pytest.raises(UsageError, match="no model" if name == "target" else name):
-        search(**{"brokers": 2, name: value})
+        hunt(**{"brokers": 2, name: value})
 
 
 @pytest.mark.roamcheck(**REPAIR, examples=5)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import search
+from roamcheck import hunt
 from roamcheck.checker.papers.families.hunt import LONG_MOVES, LONG_PERIOD
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
@@ -60,7 +60,7 @@ def long_run(name):
 
 
 def test_a_run_goes_on_past_a_duplicate_of_the_base():
-    [finding] = search(protocol="mine.py:dropping", **HUNT, seed=16, examples=1).findings
+    [finding] = hunt(protocol="mine.py:dropping", **HUNT, seed=16, examples=1).findings
     assert (finding.name, finding.blame, finding.outcome.failed) == ("delivered", "own", True)
     assert finding.run.setup.waived == {"no-duplicate"}
 
@@ -78,10 +78,10 @@ def test_what_follows_from_an_inherited_failure_is_no_regression():
 @pytest.mark.skipif(sys.gettrace() is not None, reason="another tool is tracing")
 def test_sizes_and_lines_count_only_as_far_as_they_were_judged():
     words = "--protocol=mine.py:harmless", "--brokers=2-3", "--regressions", f"--seed={SEED}"
-    hunt = json.loads(command("hunt", *words, "--examples=1", "--json=-").stdout)
+    hunted = json.loads(command("hunt", *words, "--seeds=1", "--json=-").stdout)
     sweep = command("sweep", *words, "--seeds=1", "--master=none", "--out=out", "--json=-")
     [swept] = json.loads(sweep.stdout)["hunts"]
-    for record in (hunt, swept):
+    for record in (hunted, swept):
         assert 256 < record["exercised"]["longest_queue"] < 400
         assert record["exercised"]["moves"] >= LONG_MOVES
         assert [each["line"] for each in record["unreached"]] == [13, 14]  # the limit, and beyond
@@ -91,10 +91,8 @@ def test_a_pass_without_a_judged_long_run_suggests_the_amended_readings():
     advice = "--readings amended"
     words = "--protocol=mine.py:without_long_bursts", "--brokers=2-3", "--regressions"
     sweep = "sweep", *words, "--seeds=9", "--master=none", "--out=out"
-    for line in (sweep, ("report", "out"), ("hunt", *words, "--examples=9")):
+    for line in (sweep, ("report", "out"), ("hunt", *words, "--seeds=9")):
         assert advice in " ".join(command(*line).stdout.split())
     for readings in (None, "amended"):
-        result = search(
-            protocol="mine.py:without_long_bursts", **HUNT, examples=9, readings=readings
-        )
+        result = hunt(protocol="mine.py:without_long_bursts", **HUNT, examples=9, readings=readings)
         assert any(advice in line for line in result.omissions()) == (readings is None)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import search
+from roamcheck import hunt
 from roamcheck.app.pages.export import write_page
 from roamcheck.checker.papers.families import shrinking
 from roamcheck.checker.papers.families.runs import Placement, Setup
@@ -93,7 +93,7 @@ def test_a_list_that_needs_its_length_takes_few_cuts() -> None:
 
 
 def test_an_exception_is_worded_once_and_its_step_cites_the_variant() -> None:
-    result = search(protocol="sized.py:typo", brokers=2, moves=10, examples=5, first=True)
+    result = hunt(protocol="sized.py:typo", brokers=2, moves=10, examples=5, first=True)
     finding = result.findings[0]
     assert finding.cause_sentence().startswith("a handler raises AttributeError ")
     assert "  sized.py:9\n" in str(finding.trace)

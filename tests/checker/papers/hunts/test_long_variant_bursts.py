@@ -153,7 +153,7 @@ def test_a_finding_is_blamed_on_the_variant_and_replays():
 @slow
 def test_a_pass_names_a_field_that_still_grew():
     hunt_of("counter('never')")
-    hunt = json.loads(command("hunt", *OPTIONS, "--examples=5").stdout)
+    hunt = json.loads(command("hunt", *OPTIONS, "--seeds=5").stdout)
     assert (hunt["findings"], hunt["still_growing"]) == ([], ["Counting.count"])
 
 

@@ -1,7 +1,7 @@
-"""Pairs make the same moves, their intervals are sound, and `search --cost` reports them."""
+"""Pairs make the same moves, and the intervals of their costs are sound."""
 
-import json
 from collections import Counter
+from dataclasses import replace
 from random import Random
 from unittest.mock import patch
 
@@ -14,7 +14,6 @@ from roamcheck.checker.papers.hunts.costs import estimate, student_t, summarize_
 from roamcheck.checker.papers.hunts.pairs import Pair, Pairing
 from roamcheck.simulator.radio.frames import message_size
 from roamcheck.spec.messages import Frame, kind
-from support.commands import roamcheck
 
 DESIGNS = """
 from dataclasses import dataclass
@@ -53,12 +52,11 @@ def designs(tmp_path):
     return tmp_path / "designs.py"
 
 
-def search(protocol, *options):
-    return roamcheck("search", "--brokers=2-6", "--cost", f"--protocol={protocol}", *options)
-
-
-def record_of(protocol, *options):
-    return json.loads(search(protocol, "--json=-", *options).stdout)
+def costs_of(protocol, pairs, **options):
+    system = load_hunt(brokers="2-6", protocol=str(protocol), **options)
+    pairing = Pairing(replace(system.hunt, limits_moves=True), message_size)
+    with pairing.variant.guarded():
+        return summarize_costs([*map(pairing.pair, range(pairs))])
 
 
 @pytest.mark.parametrize(
@@ -122,9 +120,8 @@ def test_without_failing_links_every_counted_message_is_delivered(designs, ackno
 
 
 def test_an_added_answer_changes_no_other_kind(designs):
-    record = record_of(designs, "--examples=12")
-    costs = record["cost"]
-    assert (record["exit_code"], costs["pairs"], costs["dropped"]) == (0, 12, {})
+    costs = costs_of(designs, 12)
+    assert (costs["pairs"], costs["dropped"]) == (12, {})
     kinds = {row["kind"]: row for row in costs["kinds"]}
     back = kinds.pop("BACK")
     assert back["messages"]["variant"] == kinds["BMIG"]["messages"]["base"] > 0
@@ -135,50 +132,14 @@ def test_an_added_answer_changes_no_other_kind(designs):
 
 
 def test_the_same_behaviour_costs_exactly_the_same(designs):
-    text = search(f"{designs}:same", "--examples=6").stdout
+    text = cost_wording.cost_sentence(costs_of(f"{designs}:same", 6), "same", "its base")
     assert "sends exactly as many messages and bytes" in " ".join(text.split())
 
 
 def test_a_variant_is_not_praised_for_what_it_fails_to_send(designs):
-    record = record_of(f"{designs}:deaf", "--examples=12")
-    assert record["exit_code"] == 3
-    assert record["cost"]["pairs"] + record["cost"]["dropped"]["variant_fails"] == 12
-    assert "--regressions" in record["warnings"][0]
-
-
-def test_the_seed_decides_the_pairs(designs):
-    first, again, other = (
-        record_of(designs, "--examples=3", f"--seed={seed}")["cost"] for seed in (1, 1, 2)
-    )
-    assert first == again != other
+    costs = costs_of(f"{designs}:deaf", 12)
+    assert costs["pairs"] + costs["dropped"]["variant_fails"] == 12
 
 
 def test_a_limit_on_steps_leaves_no_pair(designs):
-    result = search(designs, "--examples=2", "--steps=1")
-    assert result.returncode == 3
-    assert "No pair of runs is left" in result.stdout
-
-
-def test_ctrl_c_keeps_the_pairs_so_far(designs):
-    command = "roamcheck.app.costs"
-    with (
-        patch(f"{command}.PROGRESS_INTERVAL", 0),
-        patch(f"{command}.check_interrupt", side_effect=[None, KeyboardInterrupt]),
-    ):
-        record = record_of(designs)
-    assert (record["exit_code"], record["interrupted"], record["cost"]["pairs"]) == (130, True, 2)
-
-
-@pytest.mark.parametrize(
-    ("line", "reason"),
-    [
-        ("--brokers=3", "add --protocol FILE.py"),
-        ("broker-migration", "use check --cost"),
-        ("--brokers=3 --radio=silent --losses=1", "--losses does not apply"),
-        ("--brokers=3 --regressions", "--regressions does not apply"),
-    ],
-)
-def test_what_cannot_be_compared_is_refused(line, reason):
-    result = roamcheck("search", "--cost", *line.split())
-    assert result.returncode == 2
-    assert reason in " ".join(result.stderr.split())
+    assert not costs_of(designs, 2, max_steps=1)["pairs"]

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import UsageError, native, search
+from roamcheck import UsageError, hunt, native
 from roamcheck.app.testing.engines import RESULTS
 from roamcheck.checker.hunts.interface import SHRUNK_PER_KIND
 from roamcheck.checker.papers.families import confirmation, findings
@@ -120,7 +120,7 @@ def run(line):
 
 
 def test_a_schedule_that_the_base_survives_is_not_inherited():
-    result = search(**LOST, seed=184, examples=1)
+    result = hunt(**LOST, seed=184, examples=1)
     [finding] = result.findings
     assert (finding.base, finding.blame) == ("survives", "own")
     assert finding.cause.functions == ("on_return",)
@@ -128,21 +128,21 @@ def test_a_schedule_that_the_base_survives_is_not_inherited():
 
 
 def test_an_inherited_cause_names_no_function_that_its_trace_avoids():
-    [finding] = search(**LOST, seed=5, examples=1).findings
+    [finding] = hunt(**LOST, seed=5, examples=1).findings
     assert (finding.blame, finding.cause.functions) == ("inherited", ())
 
 
 def test_inherited_failures_are_only_counted():
-    plain = search(protocol="mft-pubsub", brokers="2-4", examples=40)
+    plain = hunt(protocol="mft-pubsub", brokers="2-4", examples=40)
     code, record = run(
-        "search --protocol mine.py:same --brokers 2-4 --examples 40 --regressions --first --json -"
+        "hunt --protocol mine.py:same --brokers 2-4 --seeds 40 --regressions --first --json -"
     )
     assert (code, record["runs"], record["findings"], record["shrunk_runs"]) == (3, 40, [], 0)
     assert record["inherited_runs"] == plain.cut_short_runs > SHRUNK_PER_KIND
 
 
 def test_first_goes_on_to_the_first_regression():
-    result = search(**LOST, seed=5, examples=200, first=True, regressions=True)
+    result = hunt(**LOST, seed=5, examples=200, first=True, regressions=True)
     assert [finding.blame for finding in result.findings] == ["own"]
     assert (result.exit_code, result.shrunk_runs) == (1, 1)
     assert result.inherited_runs > 0
@@ -152,7 +152,7 @@ def test_first_goes_on_to_the_first_regression():
 def test_renamed_and_added_messages_are_no_regression(examples):
     # In this seed, the base fails only if `Wrapped` stands for its MIG, and `Noise` for nothing.
     options = {"brokers": "2-32", "seed": 402, "examples": examples, "regressions": True}
-    result = search(protocol="mine.py:renamed", **options)
+    result = hunt(protocol="mine.py:renamed", **options)
     assert not result.findings
     assert result.inherited_runs == result.cut_short_runs > 0
 
@@ -163,35 +163,35 @@ def test_renamed_and_added_messages_are_no_regression(examples):
 )
 def test_no_bug_of_the_base_excuses_an_own_property_or_an_exception(variant, name, base):
     options = {"brokers": "2-4", "examples": 200, "first": True, "regressions": True}
-    [finding] = search(protocol=f"mine.py:{variant}", **options).findings
+    [finding] = hunt(protocol=f"mine.py:{variant}", **options).findings
     assert (finding.name, finding.base, finding.blame) == (name, base, "own")
 
 
 def test_a_duplicate_of_the_base_does_not_excuse_a_loss():
-    result = search(protocol="mine.py:deaf", **DOUBTFUL, first=True)
+    result = hunt(protocol="mine.py:deaf", **DOUBTFUL, first=True)
     assert [(each.name, each.blame) for each in result.findings] == [("delivered", "own")]
 
 
 def test_a_duplicate_of_the_base_does_not_hide_its_later_failure():
-    result = search(protocol="mine.py:unique", **DOUBTFUL)
+    result = hunt(protocol="mine.py:unique", **DOUBTFUL)
     assert result.inherited_runs == result.cut_short_runs > 0
 
 
 def test_a_mutant_is_compared_with_the_unchanged_protocol():
-    result = search(mutant=MUTANT, brokers="2-4", examples=200, first=True, regressions=True)
+    result = hunt(mutant=MUTANT, brokers="2-4", examples=200, first=True, regressions=True)
     assert [finding.blame for finding in result.findings] == ["own"]
 
 
 def test_a_scenario_with_too_many_schedules_is_still_a_regression(monkeypatch):
     monkeypatch.setattr(confirmation, "MAX_STATES", 2)
-    result = search(**LOST, seed=4, examples=1, regressions=True)
+    result = hunt(**LOST, seed=4, examples=1, regressions=True)
     assert (result.exit_code, result.findings[0].base) == (1, "survives")
 
 
 @pytest.mark.usefixtures("undecided_base")
 def test_an_undecided_base_is_listed_but_decides_nothing():
     code, record = run(
-        "search --protocol mine.py:dropping --brokers 2-8 --property delivered --examples 5"
+        "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seeds 5"
         " --regressions --first --json -"
     )
     assert (code, record["runs"]) == (3, 5)
@@ -213,7 +213,7 @@ def test_the_gate_fails_unless_the_base_fails_too(
 
 def test_a_variants_saved_scenario_does_not_pass_in_silence_without_it():
     _, record = run(
-        "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seed 4 --examples 1"
+        "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seed 4 --seeds 1"
         " --regressions --traces saved --json -"
     )
     [finding] = record["findings"]
@@ -239,7 +239,7 @@ def test_the_gate_passes_an_inherited_failure(roamcheck):
 
 @pytest.mark.skipif(not native.is_built(), reason="the ladder needs the extension")
 def test_the_ladder_is_left_out_if_the_base_fails_in_it():
-    result = search(protocol="mine.py:same", brokers="1-2", seconds=4, regressions=True)
+    result = hunt(protocol="mine.py:same", brokers="1-2", seconds=4, regressions=True)
     assert (result.exit_code, result.findings) == (3, ())
     assert "scopes are left out" in result.notes[0]
 
@@ -267,8 +267,8 @@ def test_a_sweep_shrinks_only_regressions(request, variant, code, blames):
 @pytest.mark.parametrize(
     "line",
     [
-        "search --brokers 2",
-        "search figure-1b --protocol mine.py:same",
+        "hunt --brokers 2",
+        "hunt figure-1b --protocol mine.py:same",
         "sweep --brokers 2 --master none --out out",
         "sweep figure-1b --protocol mine.py:same --master none --out out",
         "sweep --brokers 2 --pending 1 --protocol mine.py:same --master none --out out",
@@ -282,4 +282,4 @@ def test_regressions_need_a_hunt_with_a_base(line):
 
 def test_python_refuses_regressions_with_a_target():
     with pytest.raises(UsageError, match="and no model"):
-        search("figure-1b", regressions=True)
+        hunt("figure-1b", regressions=True)

@@ -129,7 +129,7 @@ def test_a_base_gets_bursts_only_beside_its_variant():
 @pytest.mark.parametrize(("limit", "notes"), [(5, 0), (65_535, 1)])
 def test_a_pass_names_a_limit_that_stayed_far(limit, notes):
     hunt_of(f"exact({limit}, False)")
-    hunt = json.loads(command("hunt", *OPTIONS, "--examples=8", "--json=-").stdout)
+    hunt = json.loads(command("hunt", *OPTIONS, "--seeds=8", "--json=-").stdout)
     [swept] = json.loads(command(*SWEEP, *OPTIONS, "--seeds=8").stdout)["hunts"]
     assert hunt["unreached"] == swept["unreached"]
     assert [each["kind"] for each in hunt["unreached"]].count("limit") == notes
@@ -142,6 +142,6 @@ def test_workers_and_a_sweep_agree_on_the_failing_seeds():
     rows = [row for path in Path("out/jobs").glob("*.parquet") for row in read_rows(path)]
     seeds = [row["seed"] for row in rows if row["failed_property"] and row["seed"] is not None]
     for workers in (1, 2):
-        done = command("hunt", *OPTIONS, "--examples=20", f"--workers={workers}", "--json=-")
+        done = command("hunt", *OPTIONS, "--seeds=20", f"--workers={workers}", "--json=-")
         hunt = json.loads(done.stdout)
         assert (hunt["cut_short_runs"], hunt["findings"][0]["seed"]) == (len(seeds), min(seeds))

@@ -292,12 +292,12 @@ def test_a_hunt_that_time_limits_lists_the_scopes_that_it_closed(monkeypatch):
     monkeypatch.setattr(hunt_scopes, "LADDER", hunt_scopes.LADDER[:1])
     monkeypatch.setattr(ladder, "HEAD_START", 0)
     keywords = {"protocol": REPAIR, "brokers": "1-2", "kinds": ["subscribe", "unsubscribe"]}
-    result = roamcheck.search(**keywords, seconds=3)
-    assert result.exit_code == 3
+    result = roamcheck.hunt(**keywords, seconds=3)
+    assert result.exit_code == 0
     assert [(scope.is_closed, sorted(scope.fired)) for scope in result.scopes] == [
         (True, ["publish", "subscribe", "unsubscribe"])
     ]
-    assert not hasattr(roamcheck.search(**keywords, seconds=3, examples=2), "scopes")
+    assert not hasattr(roamcheck.hunt(**keywords, seconds=3, examples=2), "scopes")
 
 
 def test_the_output_says_scopes_and_the_json_keeps_its_released_word():

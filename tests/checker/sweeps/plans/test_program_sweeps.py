@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from roamcheck import replay
-from roamcheck.app.cli.commands.search import search as search_command
+from roamcheck.app.cli.commands.hunt import hunt as hunt_command
 from roamcheck.app.cli.commands.sweeps.grid import verdict_cells
 from roamcheck.app.cli.commands.sweeps.report import sweep_report as report_command
 from roamcheck.app.cli.commands.sweeps.sweep import sweep as sweep_command
@@ -38,5 +38,5 @@ def test_a_sweep_reports_violations_and_suspicions_of_programs(tmp_path, monkeyp
     (cause,) = summary["causes"]
     assert replay(cause["trace"], MODEL).property == "small"
     (suspicion,) = summary["suspicions"]
-    repeated = CliRunner().invoke(search_command, shlex.split(suspicion["command"])[2:])
+    repeated = CliRunner().invoke(hunt_command, shlex.split(suspicion["command"])[2:])
     assert "1 suspected" in repeated.stdout

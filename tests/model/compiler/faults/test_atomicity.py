@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from roamcheck import Crash, Inject, Network, Node, check, replay, search
+from roamcheck import Crash, Inject, Network, Node, check, replay
 from roamcheck.app import api
 from roamcheck.app.pages import export as pages
 from roamcheck.nodes.errors import ModelError, UsageError
@@ -14,6 +14,7 @@ from support.fault_traces import walk
 from support.oracle.comparison import actual, expected
 from support.oracle.explorer import TooLarge, explore
 from support.oracle.generator import random_network, with_class_nodes
+from support.sampling import search
 from support.tables import sample
 
 ATOMIC = "a crash falls only between handlers (atomic_handlers=True)"

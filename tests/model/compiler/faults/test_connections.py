@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from roamcheck import ALL, Close, Crash, ModelError, Network, Node, Open, Send, check, search
+from roamcheck import ALL, Close, Crash, ModelError, Network, Node, Open, Send, check
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.memoized.partial_order import attempt
@@ -13,6 +13,7 @@ from roamcheck.checker.engines.reference import explore
 from roamcheck.nodes.learned import Learned
 from support.oracle.comparison import ONE_SEARCH
 from support.oracle.generator import pick
+from support.sampling import search
 from support.tables import sample
 
 ENGINES = pytest.mark.parametrize(

@@ -18,10 +18,10 @@ from roamcheck import (
     UsageError,
     check,
     hunt,
-    search,
 )
 from roamcheck.checker.engines import auto
 from roamcheck.checker.engines.memoized.partial_order import attempt
+from support.sampling import search
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
 LINE = {"n00": ["n01"], "n01": ["n00", "n02"], "n02": ["n01"]}

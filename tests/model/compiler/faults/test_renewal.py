@@ -18,12 +18,12 @@ from roamcheck import (
     Restart,
     check,
     probability,
-    search,
     simulate,
 )
 from roamcheck.checker.distributed_search import engine as spark
 from support.commands import roamcheck
 from support.local_cluster import PicklingCluster
+from support.sampling import search
 
 ENGINES = {
     "memoized": {},

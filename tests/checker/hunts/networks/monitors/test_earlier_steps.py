@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import Network, Node, search
+from roamcheck import Network, Node, hunt
 from roamcheck.checker.hunts.networks import graph_hunter
 from roamcheck.checker.hunts.networks.counterexamples import shrinking
 from roamcheck.checker.hunts.networks.monitors.run_monitors import MAX_EXACT_NODES
@@ -78,4 +78,4 @@ def test_one_run_finds_the_violation(properties, size, monkeypatch):
             **properties,
         )
 
-    assert search(ring, nodes=size, examples=1, strategy="swarm").exit_code == 1
+    assert hunt(ring, nodes=size, examples=1, strategy="swarm").exit_code == 1

@@ -95,7 +95,7 @@ def beacons(graph, stops=False):
 
 def hunt(kind, keywords, steps=60, **options):
     model = network_of(kind, **keywords)
-    return api.search(model, nodes=2, examples=1, steps=steps, strategy="swarm", **options)
+    return api.hunt(model, nodes=2, examples=1, steps=steps, strategy="swarm", **options)
 
 
 @pytest.fixture(autouse=True)
@@ -169,7 +169,7 @@ def test_the_longest_runs_overflow_a_byte():
 
 def test_a_late_relapse_is_found_and_shrunk():
     model = network_of(Dial, eventually_always=[small])
-    result = api.search(model, nodes=6, examples=1, seed=SEEDS[MORE_ROUNDS], strategy="swarm")
+    result = api.hunt(model, nodes=6, examples=1, seed=SEEDS[MORE_ROUNDS], strategy="swarm")
     assert (result.exit_code, len(result.findings[0].graph)) == (1, 2)
 
 
@@ -228,7 +228,7 @@ def test_shrinking_keeps_a_node_outside_the_graph():
         walks = [Walk("phone", a, b) for a in graph for b in graph if a != b]
         return Network(nodes, graph | {"phone": ["n00"]}, may=walks, at_most=3, always=[small])
 
-    [finding] = api.search(roaming, nodes=6, first=True, strategy="swarm").findings
+    [finding] = api.hunt(roaming, nodes=6, first=True, strategy="swarm").findings
     assert ([*finding.graph], finding.moves) == (["n00", "n01"], 2)
 
 

@@ -6,9 +6,10 @@ from functools import partial
 
 import pytest
 
-from roamcheck import Change, Inject, Network, Node, check, hunt, replay, search, simulate
+from roamcheck import Change, Inject, Network, Node, check, hunt, replay, simulate
 from roamcheck.checker.hunts.networks.runs import GraphStep
 from roamcheck.nodes.errors import ModelError
+from support.sampling import search
 
 PAIR = {"a": ["b"], "b": ["a"]}
 

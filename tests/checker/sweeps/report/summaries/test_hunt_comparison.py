@@ -1,6 +1,5 @@
 """A hunt's report compares a variant with its base: failures, causes, costs and pictures."""
 
-import json
 from dataclasses import replace
 
 import pytest
@@ -103,8 +102,6 @@ def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     mine.write_text(VARIANT)
     protocols = ("--protocol=mft-pubsub", "--protocol=mine.py")
     roamcheck("sweep", *BOUNDS, *protocols, "--seeds=20", "--master=none", "--out=d", cwd=tmp_path)
-    search = ("search", *BOUNDS, protocols[1], "--cost", "--examples=20", "--json=-")
-    searched = json.loads(roamcheck(*search, cwd=tmp_path).stdout)
     roamcheck("report", "d", "--model=mine.py", "--html=drawn.html", cwd=tmp_path)
     mine.write_text(VARIANT.replace("Reaction(i)", "Reaction(i, ())"))
     stale = roamcheck("report", "d", "--model=mine.py", "--html=stale.html", cwd=tmp_path)
@@ -114,7 +111,7 @@ def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     summary = report_json(tmp_path / "d", "--html", tmp_path / "listed.html")
     base, variant = summary["hunts"]
     assert (base["cost"], base["comparison"]) == (None, None)
-    assert variant["cost"] == searched["cost"]
+    assert variant["cost"]["pairs"] + sum(variant["cost"]["dropped"].values()) == 20
     assert variant["comparison"]["failing"]["base"] == base["cut_short"]
     own = [cause for cause in summary["causes"] if cause["blame"] == "own"]
     assert {name for cause in own for name in cause["functions"]} == {"on_return"}

@@ -87,7 +87,7 @@ CASES = {  # the options, the seeds, the exit code, and the codes of the warning
 @pytest.mark.parametrize("case", CASES)
 def test_all_three_agree_and_their_advice_works(case, tmp_path):
     words, seeds, expected, codes = CASES[case]
-    hunt = "hunt", *words, f"--examples={seeds}", "--strategy=swarm"
+    hunt = "hunt", *words, f"--seeds={seeds}", "--strategy=swarm"
     code, hunted, advice = judged(tmp_path, *hunt)
     assert (code, [label.partition(":")[0] for label in advice[1::2]]) == (expected, codes)
     answers = sweep(tmp_path, words, seeds), judged(tmp_path, "report", "swept")

@@ -46,8 +46,8 @@ def agreed(folder, moves, seeds, says):
     words = "--protocol=spill.py", "--brokers=2", f"--moves={moves}", "--strategy=swarm"
     answers = []
     for command in (
-        ("hunt", *words, f"--examples={seeds}", "--workers=1"),
-        ("hunt", *words, f"--examples={seeds}", "--workers=2"),
+        ("hunt", *words, f"--seeds={seeds}", "--workers=1"),
+        ("hunt", *words, f"--seeds={seeds}", "--workers=2"),
         ("sweep", *words, f"--seeds={seeds}", "--master=none", "--out=swept"),
         ("report", "swept"),
     ):
@@ -81,7 +81,7 @@ def test_a_pass_says_if_it_had_none_of_the_long_runs_of_its_heading(tmp_path):
     def notes(folder, *options):
         words = "--protocol=mft-pubsub-r", "--brokers=2", "--strategy=swarm", *options
         commands = (
-            ("hunt", *words, "--examples=1"),
+            ("hunt", *words, "--seeds=1"),
             ("sweep", *words, "--seeds=1", "--master=none", "--out", tmp_path / folder),
         )
         return [NO_LONG_RUN in " ".join(roamcheck(*each).stdout.split()) for each in commands]

@@ -360,5 +360,5 @@ def loop(routers: Iterable[Router]) -> str | None:
             while (hop := by_name[path[-1]].way(to)) is not None:
                 path.append(hop)
                 if hop in path[:-1]:
-                    return f"the way to {to} leads round: {' → '.join(path[path.index(hop) :])}"
+                    return f"the route to {to} has a loop: {' → '.join(path[path.index(hop) :])}"
     return None

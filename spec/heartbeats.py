@@ -211,7 +211,7 @@ def no_hop_cycle(members: Sequence[Member]) -> Violation | None:
             current = hop[current]
         if current is not None:
             cycle = " → ".join([*path[path.index(current) :], current])
-            return Violation("next hops never lead round", (("next hops", cycle),))
+            return Violation("next hops never form a cycle", (("next hops", cycle),))
     return None
 
 
@@ -221,7 +221,7 @@ def next_hops(members: Sequence[Member]) -> Violation:
     The `Violation` is only a container here. Nothing has failed.
     """
     return Violation(
-        "next hops stay as they are from some point on",
+        "next hops eventually stop changing",
         tuple((i.me, i.hop or "leads") for i in members),
     )
 
@@ -233,7 +233,7 @@ def one_leader(members: Sequence[Member], links: Links) -> Violation | None:
         for i in members:
             if i.me in component and i.leader != best:
                 details = (("broker", i.me), ("follows", i.leader), ("the best is", best))
-                return Violation("all who can hear of each other follow the best of them", details)
+                return Violation("all connected nodes follow the best leader among them", details)
     return None
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Generic
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.counterexamples.wording.display import display_heading, display_name
+from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact, coverage_line, detail
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Ending, Word
@@ -122,9 +122,10 @@ class SeedResult(Result, Generic[F]):
         finding = self.finding(name) if name and self[name].failed else None
         if finding is None or (own := finding.assumptions()) is None:
             return ending
-        usual = display_heading(self.system.fault_model_lines()[0])
-        text = display_heading(own.text)
-        facts = [as_fact(f).reworded(own.label, text) if f == usual else f for f in ending.facts]
+        usual = self.system.fault_model_lines()[0]
+        facts = [
+            as_fact(f).reworded(own.label, own.text) if f == usual else f for f in ending.facts
+        ]
         return ending._replace(facts=facts)
 
     def explain(self, name: str, expectation: str) -> str:

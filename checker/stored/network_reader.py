@@ -53,6 +53,7 @@ from .digests import (
 )
 from .network_corrections import former_states, had_label, slots_beyond
 from .network_settings import predates_summaries
+from .wording import current_violation
 
 # The most parallel connections that a file may declare between two nodes. Each enlarges every
 # state, so a damaged file could otherwise exhaust the memory.
@@ -188,7 +189,7 @@ class NetworkRecording(Recording):
         """
         if not (self.is_lenient and self.is_edited) or self.predates_moving_clocks():
             return True
-        both = violation, self.header.violation
+        both = violation and current_violation(violation), self.header.violation
         return len({PLACEHOLDER.sub("", str(each and dict(each.values))) for each in both}) == 1
 
     def predates_moving_clocks(self) -> bool:
@@ -306,7 +307,7 @@ def parse_header(location: str, data: Mapping[str, Any]) -> RecordedHeader:
     require("loop", data.get("loop") is None or 0 <= data["loop"] < data["length"])
     deviations = data.get("deviations")
     require("deviations", all(map(is_deviation, deviations or ())))
-    violation = Violation(conjunct, tuple(values.items()))
+    violation = current_violation(Violation(conjunct, tuple(values.items())))
     # Release 0.1 stored a simulation that was cut off as a violation; it is a plain execution.
     has_violation = bool(data["property"]) and violation != NOT_QUIESCENT
     return RecordedHeader(

@@ -13,7 +13,7 @@ from functools import partial
 from roamcheck.model.interface import Predicate, Value
 from roamcheck.nodes.violation import Violation
 
-OUTSIDE_CONSTRAINT = Violation("beyond the bound")
+OUTSIDE_CONSTRAINT = Violation("outside the state constraint")
 
 
 class StateConstraints:

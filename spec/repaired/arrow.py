@@ -72,7 +72,7 @@ def arrow(
                     ("found", ", ".join(arrows) or "nothing"),
                 )
                 return Violation(
-                    "one end of each link points over it, or one reversal is on its way", details
+                    "one end of each link points over it, or one reversal is in flight", details
                 )
     return None
 

@@ -75,10 +75,10 @@ def test_a_failing_hunt_has_one_row_for_what_is_not_violated():
     assert result.to_json()["findings"][0]["cause"] == "removed by hop-test=home"
 
 
-def test_sweeps_store_the_released_heading():
-    system = load("client-then-broker")
-    assert system.heading()[2].endswith("the pseudocode as printed")
-    assert system.stored_heading()[2].endswith("readings printed")
+def test_only_a_paper_is_said_to_be_as_printed():
+    assert load("client-then-broker").heading()[2].endswith("the pseudocode as printed")
+    repair = load("client-then-broker", protocol="mft-pubsub-r")
+    assert repair.heading()[2].endswith("mft-pubsub-r (our repair), with the default readings")
 
 
 @pytest.mark.parametrize(("a", "b"), [("Paris (7)", "Paris (8)"), ("(0, 1)", "(1, 1)")])

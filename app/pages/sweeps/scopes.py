@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcheck.checker.counterexamples.wording.display import display_heading
+from roamcheck.checker.stored.wording import current_heading
 from roamcheck.checker.support.html import escape
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.summaries.kinds import ScopeSummary
@@ -47,7 +47,7 @@ def render_scopes(location: str, summary: ScopeSummary, traces: Traces) -> str:
                 for cause in causes
             ),
             "Asked for": "".join(
-                f"<p>{escape(line)}</p>" for line in map(display_heading, entry["bounds"])
+                f"<p>{escape(line)}</p>" for line in map(current_heading, entry["bounds"])
             ),
         }
         for title, markup in parts.items():

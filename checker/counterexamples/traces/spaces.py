@@ -187,7 +187,7 @@ class ReferenceSpace(StateSpace[State]):
     def may_omit(self, node: State, step: int) -> bool:
         """Return whether a fair trace may leave out this step, because it changes nothing.
 
-        That is allowed only in a model without a budget of moves, as in release 0.1.
+        That is allowed only in a model without a budget of moves.
         """
         return not self.has_move_budget and self.is_self_loop(node, step)
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from roamcheck.checker.counterexamples.wording.closing import MAX_CAUSE_ROWS
-from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
 from roamcheck.checker.counterexamples.wording.shortening import abridged, cut_middle
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact
@@ -70,7 +69,7 @@ def narrowed_to(trace: Trace, heading: Iterable[str]) -> list[str]:
     The full list of assumptions is left to `-v`.
     """
     facts = [as_coverage(f) if f.label == "assumes" else f for f in map(as_fact, heading)]
-    used = display_heading("; ".join(trace.system.used_assumptions(trace)))
+    used = "; ".join(trace.system.used_assumptions(trace))
     return [*facts, Fact("assumes", used, f"the trace assumes: {used}")] if used else [*facts]
 
 

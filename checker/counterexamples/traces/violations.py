@@ -74,7 +74,7 @@ def finite_violations(
 
         # The execution stays in its last state forever.
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
-        return [Violation("the run ends here", describes_failure=True)] if unmet else []
+        return [Violation("the execution ends here", describes_failure=True)] if unmet else []
     violations = space.failing(prop, last)
     # A STABILIZATION property watches a value that must stop changing. So it is violated only if
     # the last step changes that value.

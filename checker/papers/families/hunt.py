@@ -199,7 +199,7 @@ class Hunt:
 
     def describe(self) -> list[str]:
         """Return the bounds as lines of text."""
-        subscribers = "up to as many subscribers"
+        subscribers = "no more subscribers than brokers"
         if self.subscribers is not None:
             subscribers = counted(self.subscribers, "subscriber")
         sizes = [counted(self.brokers, "broker"), subscribers, counted(self.moves, "move")]

@@ -7,7 +7,7 @@ from copy import deepcopy
 from typing import Any
 
 from roamcheck.checker.counterexamples.wording.closing import LABEL_WIDTH
-from roamcheck.checker.counterexamples.wording.display import display_heading
+from roamcheck.checker.stored.wording import current_heading
 from roamcheck.checker.support.facts import phrases_of
 from roamcheck.checker.support.text import ITEM
 from roamcheck.model.support import formats
@@ -81,7 +81,7 @@ def _correct_scope_bounds(entry: Record) -> None:
     def corrected(line: str) -> str:
         is_protocol = line.startswith(f"protocol {entry['protocol']} (")
         if is_protocol and "return-to" not in line and returns_by_table:
-            has_exceptions = "except for" in display_heading(line)
+            has_exceptions = "except for" in current_heading(line)
             return f"{line}, {'' if has_exceptions else 'except for '}return-to=table"
         return line.replace("any number of messages", "messages only within the bound on moves")
 
@@ -93,7 +93,7 @@ def _correct_scope_bounds(entry: Record) -> None:
 def parsed_facts(lines: Iterable[str], default: str) -> Iterator[list[str]]:
     """Yield [label, text] for each phrase of a heading. Release 0.11 stored only such lines."""
     label = default
-    for line in map(display_heading, lines):
+    for line in map(current_heading, lines):
         title, colon, rest = line.partition(":")
         if line.startswith((ITEM, "but ")):  # it continues the line before
             text = line.removeprefix(ITEM)

@@ -38,7 +38,7 @@ SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
 # The model-wide setting for how IPv6 is handled, followed by its values.
 IPV6: SettingKey = "", "ipv6"
 DUAL_STACK = 1
-FAMILIES_IGNORED = 2  # as in the traces of releases up to 0.4, where any dial reached any listener
+FAMILIES_IGNORED = 2  # as in old traces, where any dial reached any listener
 
 
 def is_dual_stack() -> bool:

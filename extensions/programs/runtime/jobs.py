@@ -265,8 +265,8 @@ class Job(Future[Any]):
         if not timeout or clock.is_patient or clock.is_timed:  # the job waits for the answer
             return
         # If all programs share one clock, a timer starts the dial's timeout. Otherwise, and in
-        # traces of release 0.5, any timer may fire before a message arrives. The dial may then time
-        # out at once.
+        # old traces (`fidelity.py`), any timer may fire before a message arrives. The dial may then
+        # time out at once.
         if clock.precision.runs_overdue_timers:
             self.timer = self.loop.call_later(timeout, self.time_out, context=Context())
         else:

@@ -157,7 +157,7 @@ def init_connection(
         _iter_chunk_size=iter_chunk_size,
         _tx=worker,
         _thread=worker,
-        start=worker.start,  # before release 0.22, the connection itself is the thread
+        start=worker.start,  # before aiosqlite 0.22, the connection itself is the thread
     )
 
 

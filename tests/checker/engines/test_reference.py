@@ -318,8 +318,8 @@ def test_fair_cycle_is_reported_as_the_shortest_lasso(
 ) -> None:
     path = verified_counterexample(model, TERMINATES.name)
     assert (path.steps, path.loop) == (steps, loop)
-    assert path.violation.conjunct == "a run goes on for ever"
-    assert dict(path.violation.values)["turn"] == ", ".join(
+    assert path.violation.conjunct == "the execution never terminates"
+    assert dict(path.violation.values)["cycle"] == ", ".join(
         str(model.steps[step]) for step in steps[loop:]
     )
 

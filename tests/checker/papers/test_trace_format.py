@@ -106,8 +106,8 @@ def test_trace_file_has_the_expected_header_and_step_fields() -> None:
         "reference",
     )
     assert header["breach"] == {
-        "conjunct": "a run goes on for ever",
-        "values": {"turn": "deliver(b4, b3), deliver(b3, b4)"},
+        "conjunct": "the execution never terminates",
+        "values": {"cycle": "deliver(b4, b3), deliver(b3, b4)"},
     }
     assert (header["loop"], header["length"], header["seed"], header["initial"]) == (7, 9, None, 0)
     assert header["readings"]["queue"] == "per-entry"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from roamcheck.checker.counterexamples.wording.display import display_violation
 from roamcheck.checker.support.text import plural
-from roamcheck.checker.verdicts.verdict import nontermination
+from roamcheck.checker.verdicts.verdict import NONTERMINATION
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.support.quoting import printable
 
@@ -33,7 +33,7 @@ def ending_lines(recording: Recording, remark: str) -> Iterator[str]:
         yield f"recorded cycle: steps {header.loop + 1}–{header.length}"
     if header.violation is not None:
         name = printable(str(header.property))
-        if name == "rests" and header.violation.conjunct == nontermination(()).conjunct:
+        if name == "rests" and header.violation.conjunct == NONTERMINATION:
             name = TERMINATES  # a user's own property may be called "rests" too
         yield f"recorded violation of {name}, {remark}: {display_violation(header.violation)}"
 

@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
 from roamcheck.checker.counterexamples.traces.news import grouped
-from roamcheck.checker.counterexamples.wording.display import display_heading
 from roamcheck.checker.families.cause_wording import cause_sentence
 from roamcheck.checker.families.long_bursts import Threshold
 from roamcheck.checker.families.result import untested_texts
@@ -23,6 +22,7 @@ from roamcheck.checker.papers.coverage.line_tags import describe, parse_citation
 from roamcheck.checker.papers.families.hunt import long_run_note, misses_long_runs
 from roamcheck.checker.papers.hunts.cost_wording import cost_sentence
 from roamcheck.checker.papers.presenter.labels import changes_sentence
+from roamcheck.checker.stored.wording import current_heading
 from roamcheck.checker.support.facts import listing, some_of
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.support.windows import IS_WINDOWS
@@ -302,7 +302,7 @@ def bounds(summary: HuntSummary) -> list[str]:
     entries = summary.asked["configurations"]
     owners: dict[str, list[str]] = {}
     for entry, hunt in zip(entries, summary.hunts, strict=True):
-        lines = map(display_heading, completed_bounds(entry["bounds"], summary.asked, entry, hunt))
+        lines = map(current_heading, completed_bounds(entry["bounds"], summary.asked, entry, hunt))
         for line in (*lines, f"checks: {', '.join(entry['properties']) or 'no_exception'}"):
             owners.setdefault(line, []).append(entry["label"])
     return [
@@ -323,7 +323,7 @@ def completed_bounds(stored: Iterable[str], asked: Row, entry: Row, hunt: Row | 
         lines[0] = drawn_bounds([row["nodes"] for row in hunt["sizes"]], asked["max_steps"])
     if "network" not in entry:  # a network's stored lines already have its assumptions
         lines.append(
-            listing("assumes", *map(display_heading, assumptions(entry, asked["reading"])))
+            listing("assumes", *map(current_heading, assumptions(entry, asked["reading"])))
         )
     return lines
 

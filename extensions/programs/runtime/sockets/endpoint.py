@@ -8,7 +8,7 @@ passes to the network.
 * Where Linux's answer depends on timing, `may_happen` has the search try both answers.
 * A writer stops when it has filled the window ("last data"), or when the reader says "window full".
   It goes on at "window open".
-* While a trace of release 0.3 is replayed (`is_former`), no window fills and no write is split.
+* While an old trace is replayed (`is_former`), no window fills and no write is split.
 
 `RUNNING.job` is set while a job runs.
 """

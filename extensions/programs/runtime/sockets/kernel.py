@@ -119,7 +119,7 @@ class Kernel(selectors._BaseSelectorImpl):
         self.resolver = Resolver(self.name, programs, hosts)
 
     def is_former(self) -> bool:
-        """Return whether a trace of release 0.3 is being replayed, which needs the older sockets.
+        """Return whether an old trace is being replayed that needs the former sockets.
 
         Those split no write, filled no window and kept no `closed_ports`. Real sockets could also
         behave like that.

@@ -172,7 +172,7 @@ def test_a_deadline_adds_no_states_and_is_stated():
     result = check(chain(within=3600.001, terminates=True))
     assert result.stats.states == check(chain(terminates=True)).stats.states
     assert result.system.heading()[-1] == (
-        "deadline: 3600.001 s after the last disturbance, for eventually_always only;"
+        "deadline: 3600.001 s after the last disturbance, for properties in eventually_always only;"
         " none for terminates"
     )
     assert "converges_within" not in load(chain()).settings()["assumptions"]

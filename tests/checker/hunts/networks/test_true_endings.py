@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import Network, Node, hunt, pubsub
 from roamcheck.checker.counterexamples.wording.closing import closing_text
-from roamcheck.checker.counterexamples.wording.display import display_heading
+from roamcheck.checker.stored.wording import current_heading
 from support.commands import roamcheck
 from support.endings import flat
 
@@ -123,5 +123,5 @@ def test_the_verdict_follows_the_trace_of_its_own_exception(tmp_path):
     ],
 )
 def test_only_a_paper_is_called_printed(protocol, is_printed):
-    line = display_heading(f"protocol {protocol} (source), readings printed")
+    line = current_heading(f"protocol {protocol} (source), readings printed")
     assert ("printed" in line) == is_printed

@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck.app.cli.options.sweeps import starting_spark
 from roamcheck.app.cli.terminal import report
-from roamcheck.checker.counterexamples.wording.display import display_heading
+from roamcheck.checker.stored.wording import current_heading
 from roamcheck.checker.sweeps.plans.assumptions import in_words
 from roamcheck.checker.sweeps.plans.sweep import SweepPlan
 from roamcheck.checker.verdicts.ending import Ending, Word
@@ -149,7 +149,7 @@ def test_a_hunt_states_its_bounds_and_what_it_has_judged():
     texts = [sweep(f"{HUNT} --protocol=mft-pubsub-r"), roamcheck("report", "my results")]
     (hunt,) = report_json(Path("my results").absolute())["hunts"]
     (entry,) = json.loads(Path("my results/sweep.json").read_text())["asked"]["configurations"]
-    limits = [display_heading(line).partition(": ")[2] for line in entry["bounds"]]
+    limits = [current_heading(line).partition(": ")[2] for line in entry["bounds"]]
     limits += [f"{12 - hunt['judged_runs']['delivered']} of 12 runs could not test", "not a proof"]
     limits.append("reliable radio")
     for done in texts:

@@ -187,7 +187,10 @@ class _Shrinker:
             )
 
     def delete_chunk(self) -> bool:
-        """Try deleting a block of half the steps, then a quarter, down to a single step."""
+        """Try deleting a block of half the steps, then a quarter, down to a single step.
+
+        Unlike `halving.blocks`, this tries each block size at every offset.
+        """
         steps = self.best.steps
         size = len(steps) // 2
         while size:

@@ -12,36 +12,33 @@ from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
-from .mixes import Planner
-from .sampler import Sampler
 from .weights import LazyWeights, Periods, Weigh, constant
 
 if TYPE_CHECKING:
-    from .live_runs import LiveRuns
+    from .strategy import Runs
 
 
-def uniform(runs: Sampler | LiveRuns, seed: int) -> None:
+def uniform(runs: Runs, seed: int) -> None:
     """Sample runs that choose uniformly among the enabled steps. Raises StopSampling."""
     sample_forever(runs, seed, lambda _: constant(None))
 
 
-def swarm(runs: Sampler | LiveRuns, seed: int) -> None:
+def swarm(runs: Runs, seed: int) -> None:
     """Sample runs that each use their own random step weights. Raises StopSampling.
 
     A step of weight 0 is taken only when nothing else is enabled, because some bugs need an event
     to be late or absent (Groce et al., "Swarm Testing", ISSTA 2012).
     """
-    planner = Planner(runs.model) if isinstance(runs, Sampler) else runs.planner()
 
     def weigh(rng: Random) -> Periods:
         groups = weight_groups(runs.model, rng.choice)
         weights = LazyWeights(groups, partial(swarm_weight, rng))
-        return planner.swarm_periods(weights, rng)
+        return runs.planner.swarm_periods(weights, rng)
 
     sample_forever(runs, seed, weigh)
 
 
-def sample_forever(runs: Sampler | LiveRuns, seed: int, weigh: Weigh) -> None:
+def sample_forever(runs: Runs, seed: int, weigh: Weigh) -> None:
     seeds = Random(seed)
     while True:
         runs.sample(seeds.getrandbits(64), weigh)

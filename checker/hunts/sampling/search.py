@@ -44,6 +44,7 @@ from . import random_walks
 from .evidence import Evidence
 from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
 from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
+from .strategy import Runs
 
 
 def search_system(
@@ -270,12 +271,15 @@ def run_strategy(
 
     def sample(live: LiveRuns | None) -> None:
         seed = options.seed
+        runs = Runs(sampler, live, options.targets)
+        if database is not None:
+            runs.use_database(database)
         if options.strategy == "hypothesis":
-            import_hypothesis_guide().guided(sampler, seed, options.targets, database, live)
+            import_hypothesis_guide().guided(runs, seed)
         elif options.strategy == "swarm":
-            random_walks.swarm(live or sampler, seed)
+            random_walks.swarm(runs, seed)
         else:
-            random_walks.uniform(live or sampler, seed)
+            random_walks.uniform(runs, seed)
 
     try:
         with suppress(StopSampling), defer_interrupts():

@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from hunt_mutants import bundled_config
@@ -28,6 +29,7 @@ from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.executions.shrinking import shrink
 from roamcheck.checker.hunts.sampling import hypothesis_guide, mixes, random_walks
 from roamcheck.checker.hunts.sampling.sampler import Sampler, SamplingProgress, StopSampling
+from roamcheck.checker.hunts.sampling.strategy import Runs
 from roamcheck.checker.hunts.sampling.weights import constant
 from roamcheck.checker.papers.mutants import MUTANTS
 from roamcheck.checker.papers.scenario_files import load_scenario
@@ -74,10 +76,9 @@ from support.toys import (
 )
 
 TERMINATES = Property("no endless run", PropertyKind.RUN, ())
-Strategy = Callable[[Sampler, int], None]
-STRATEGIES: dict[str, Strategy] = {
+STRATEGIES = {
     "hypothesis": hypothesis_guide.guided,
-    "no targets": lambda sampler, seed: hypothesis_guide.guided(sampler, seed, targets=False),
+    "no targets": hypothesis_guide.guided,
     "random": random_walks.uniform,
     "swarm": random_walks.swarm,
 }
@@ -88,8 +89,29 @@ def sample(model: Model, strategy: str, seed: int = 1, **budget: object) -> Samp
     """Run a strategy to the end of its budget and return the sampler."""
     sampler = Sampler(model, **{"examples": 100, "max_steps": 20, **budget})  # type: ignore[arg-type]
     with suppress(StopSampling):
-        STRATEGIES[strategy](sampler, seed)
+        STRATEGIES[strategy](Runs(sampler, targets=strategy != "no targets"), seed)
     return sampler
+
+
+@pytest.mark.parametrize("strategy", ["hypothesis", "random", "swarm"])
+def test_a_strategy_chooses_the_same_runs_from_its_seed_without_executing_any(strategy):
+    def chosen(seed):
+        model = two_phase()
+        seeds = []
+
+        def record(run_seed, weigh):
+            seeds.append(run_seed)
+            if len(seeds) == 20:
+                raise StopSampling
+
+        runs = SimpleNamespace(
+            model=model, planner=mixes.Planner(model), has_measures=False, sample=record
+        )
+        with pytest.raises(StopSampling):
+            STRATEGIES[strategy](runs, seed)
+        return seeds
+
+    assert chosen(1) == chosen(1) != chosen(2)
 
 
 def assert_replays(model: Model, prop: Property, path: Counterexample) -> None:
@@ -376,7 +398,9 @@ def test_sampling_tries_stored_hypothesis_examples_first(tmp_path: Path) -> None
     def first_failing_run(seed: int) -> int:
         sampler = Sampler(model, examples=400, max_steps=20)
         with suppress(StopSampling):
-            hypothesis_guide.guided(sampler, seed, database=tmp_path / "kept")
+            runs = Runs(sampler)
+            runs.use_database(tmp_path / "kept")
+            hypothesis_guide.guided(runs, seed)
         return sampler.counterexamples["never committed"].example
 
     first = first_failing_run(seed=1)

@@ -16,7 +16,7 @@ import pytest
 
 from roamcheck import Program
 from roamcheck.checker.hooks import CheckerHooks
-from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
+from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.sweeps.hooks import SweepHooks
 from roamcheck.model.hooks import ModelHooks
 from roamcheck.nodes.objects.references import FreezerHooks
@@ -26,7 +26,7 @@ from support.sources import source_files
 
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("app", "checker", "model", "nodes", "programs")
-LAYERS = (FreezerHooks, ModelHooks, CheckerHooks, ExplorerHooks, SweepHooks)
+LAYERS = (FreezerHooks, ModelHooks, CheckerHooks, HuntHooks, SweepHooks)
 METHODS = (FunctionType, property, cached_property, staticmethod, classmethod)
 
 

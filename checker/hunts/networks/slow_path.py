@@ -29,7 +29,7 @@ from roamcheck.checker.families.networks.settings import NetworkHunt, Refusal
 from roamcheck.checker.families.networks.system import system_for
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
-from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
+from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.options import DEFAULT_RUN_LENGTH, SamplingOptions
@@ -103,7 +103,7 @@ class SearchedRun(HuntRun):
 def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> SearchedRun:
     system = system_for(hunt, graph)
     origin = SearchOrigin(seed, tries, hunt.selected)
-    runs = ExplorerHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
+    runs = HuntHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
     if runs is None or (report := runs.run(seed, tries)) is None:
         return sampled_run(hunt, system, graph, origin)
     failures = [Failure(name, Violation(text)) for name, text in report.failures.items()]

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from .live_runs import Sampling
 
 
-class ExplorerHooks(Hooks):
+class HuntHooks(Hooks):
     def sampling(self) -> Sampling:
         """Return the object that draws, shrinks and confirms the sampler's runs."""
         from .live_runs import Sampling

@@ -29,7 +29,7 @@ from roamcheck.checker.core.results.early import ViolationListener
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder, System
 from roamcheck.checker.executions.paths import EXCEPTION
-from roamcheck.checker.hunts.sampling.hooks import ExplorerHooks
+from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.support.options import COMPARED_STATES, SamplingOptions
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Unknown
@@ -116,7 +116,7 @@ class Sampling:
 
 def sampling_of(runtime: Runtime) -> Sampling:
     """Return a new `Sampling` for the nodes of a `Runtime`."""
-    return ExplorerHooks.of(runtime).sampling()
+    return HuntHooks.of(runtime).sampling()
 
 
 class Ending(NamedTuple):

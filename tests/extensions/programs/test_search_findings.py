@@ -343,7 +343,7 @@ def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
 def test_a_suspicion_fails_a_test(roamcheck):
     network = Network({"c": Counting()}, eventually_always=[never])
     with pytest.raises(pytest.fail.Exception, match="never is suspected"):
-        roamcheck(network, engine="hunt", examples=1, steps=5).holds()
+        roamcheck(network, engine="hunt", examples=2, steps=5).holds()
 
 
 def test_a_slow_property_that_flickers_is_not_suspected():

@@ -18,7 +18,6 @@ from roamcheck import (
     load,
     probability,
     replay,
-    search,
     simulate,
 )
 from roamcheck.checker.core.results.replay import Execution, build_trace
@@ -26,6 +25,7 @@ from roamcheck.checker.counterexamples.traces.deadlines import is_disturbance
 from roamcheck.checker.counterexamples.wording.display import LATENESS
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.learned import ANY_DELAYS
+from support.sampling import search
 
 MICROSECOND = 1e-6
 

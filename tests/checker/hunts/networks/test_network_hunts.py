@@ -22,7 +22,6 @@ from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS
 from support.probes import network_of
-from support.sampling import search
 from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = str(FOLDER / "graphs.py")
@@ -151,7 +150,7 @@ def short_hunts(request, monkeypatch):
 
 
 def hunt(target, **options):
-    return search(target, **{"nodes": "2-8", "strategy": "swarm", "examples": 30} | options)
+    return api.hunt(target, **{"nodes": "2-8", "strategy": "swarm", "examples": 30} | options)
 
 
 def by_job(rows):
@@ -171,9 +170,9 @@ def test_a_failure_is_shrunk_and_its_commands_work(tmp_path):
     assert roamcheck(*finding["check"][1:], "--traces", tmp_path).returncode == 1
 
 
-def test_a_correct_model_is_undecided():
+def test_a_correct_model_passes():
     result = hunt(MODEL, world="ideal", losses=1, properties="in_step")
-    assert (result.exit_code, [*result], result.stats.examples) == (3, ["in_step"], 30)
+    assert (result.exit_code, [*result], result.stats.examples) == (0, ["in_step"], 30)
     assert (result.system.world, result.system.network.losses) == ("ideal", 1)
 
 

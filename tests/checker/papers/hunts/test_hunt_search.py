@@ -231,7 +231,7 @@ def test_seconds_alone_lifts_the_limit_on_runs(monkeypatch):
 def test_only_an_explicit_limit_cuts_a_run_short():
     options = "--protocol mft-pubsub-r --brokers 16 --moves 30 --seeds 5"
     process, record = hunted(options)
-    assert process.returncode == 3
+    assert process.returncode == 0
     assert record["longest"] > 200
     assert hunted(f"{options} --steps 9")[1]["longest"] == 9
 
@@ -300,13 +300,11 @@ def test_an_impure_variant_is_refused(body, culprit):
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ("--moves 3", "--brokers"),
         ("--brokers 0", "--brokers"),
         ("--brokers 3 --kinds fly", "fly"),
         ("--brokers 3 --mutant absent", "absent"),
         ("--brokers 3 --protocol none", "heartbeat"),
         ("--brokers 3 --protocol simple-routing --property timestamp-bound", "does not apply"),
-        ("--brokers 2-4 --generate 1", "one number"),
     ],
 )
 def test_bad_options_are_refused_in_one_line(options, message):

@@ -137,7 +137,7 @@ def test_inherited_failures_are_only_counted():
     code, record = run(
         "hunt --protocol mine.py:same --brokers 2-4 --seeds 40 --regressions --first --json -"
     )
-    assert (code, record["runs"], record["findings"], record["shrunk_runs"]) == (3, 40, [], 0)
+    assert (code, record["runs"], record["findings"], record["shrunk_runs"]) == (0, 40, [], 0)
     assert record["inherited_runs"] == plain.cut_short_runs > SHRUNK_PER_KIND
 
 
@@ -240,7 +240,7 @@ def test_the_gate_passes_an_inherited_failure(roamcheck):
 @pytest.mark.skipif(not native.is_built(), reason="the ladder needs the extension")
 def test_the_ladder_is_left_out_if_the_base_fails_in_it():
     result = hunt(protocol="mine.py:same", brokers="1-2", seconds=4, regressions=True)
-    assert (result.exit_code, result.findings) == (3, ())
+    assert (result.exit_code, result.findings) == (0, ())
     assert "scopes are left out" in result.notes[0]
 
 

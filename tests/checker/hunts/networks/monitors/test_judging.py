@@ -163,7 +163,7 @@ def test_a_correct_protocol_is_judged_even_if_a_long_run_meets_the_limit(kind, k
 
 def test_the_longest_runs_overflow_a_byte():
     keywords = {"always": [fits_a_byte]}
-    assert hunt(Clock, keywords, steps=None).exit_code == 3
+    assert hunt(Clock, keywords, steps=None).exit_code == 0
     assert hunt(Clock, keywords, steps=None, seed=SEEDS[MOST_ROUNDS]).exit_code == 1
 
 

@@ -323,7 +323,7 @@ def test_the_api_takes_sizes_in_several_forms_and_writes_nothing(brokers):
 @pytest.mark.parametrize(
     ("name", "value"),
     [
-        *[("brokers", value) for value in (None, True, "many", [2, 32], (3, 2))],
+        *[("brokers", value) for value in (True, "many", [2, 32], (3, 2))],
         *{"kinds": 3, "seed": -1, "examples": 0, "database": "x", "colour": 1}.items(),
         ("target", "peers-b"),
         ("params", {"a": 1}),

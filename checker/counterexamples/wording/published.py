@@ -18,12 +18,12 @@ def message_kind(value: object) -> str | None:
     if type(value).__module__ != "roamcheck.spec.messages":
         if "roamcheck.spec.own" not in sys.modules:  # then no variant has declared a message
             return None
-        from roamcheck.spec.own import OWN_KINDS, Unparsed
+        from roamcheck.spec.own import OWN_KINDS
 
-        return value.kind if type(value) is Unparsed else OWN_KINDS.get(type(value))
-    from roamcheck.spec.messages import KINDS
+        return OWN_KINDS.get(type(value))
+    from roamcheck.spec.messages import KINDS, Unparsed
 
-    return KINDS.get(type(value))
+    return value.kind if type(value) is Unparsed else KINDS.get(type(value))
 
 
 def message_text(message: Any) -> str:

@@ -14,7 +14,8 @@ from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.spec.declared import Use
 from roamcheck.spec.fields import field_hints
-from roamcheck.spec.own import own_fields, show
+from roamcheck.spec.messages import show
+from roamcheck.spec.own import own_fields
 from roamcheck.spec.state import Broker, Subscriber
 
 NO_ROW = "–"

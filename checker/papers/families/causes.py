@@ -25,7 +25,7 @@ from roamcheck.model.interface import SCENARIO_SEMANTICS, state_after
 from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
 
 from .confirmation import may_fail
-from .runs import BrokerRun
+from .runs import BrokerRun, verb
 from .scenarios import model_steps
 
 if TYPE_CHECKING:
@@ -81,7 +81,7 @@ def cause_by_moves(run: BrokerRun) -> Cause:
     name, conjunct = run.failure.kind()
     if name == NO_EXCEPTION:
         name = conjunct
-    actions = {state if action == "crash" else action for action, _, state in run.steps}
+    actions = {step[2] if step[0] == "crash" else verb(step) for step in run.steps}
     triggers = [*dict.fromkeys(text for action, text in TRIGGERS.items() if action in actions)]
     key = "+".join([name.replace(" ", "-"), *(text.split()[-1] for text in triggers)])
     if not triggers:

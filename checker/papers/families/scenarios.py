@@ -18,7 +18,7 @@ from roamcheck.model.papers.scenario.data import (
 )
 from roamcheck.nodes.errors import ReplayMismatch
 
-from .runs import BrokerRun, RunStep, Setup, is_move
+from .runs import BrokerRun, RunStep, Setup, is_move, verb
 from .universe import FILTERS, WIDE_FILTERS, attributes_of
 
 # For these actions, the model lists a message's receiver before its sender.
@@ -47,7 +47,7 @@ def config_of(
     # An event needs a source. If no move publishes the event, any client will do.
     sources = {e: client for e in sent_events for client in (*setup.subscribers, *setup.publishers)}
     sources |= {e: client for action, client, e in run.steps if action == "publish"}
-    actions = [action for action, _, _ in run.steps]
+    actions = [*map(verb, run.steps)]
     scenario = Scenario(
         name=name,
         protocol=config.protocol,
@@ -101,6 +101,8 @@ def run_step(step: Step) -> RunStep:
     nodes = [node for _, node in step.arguments]
     if step.action in BACKWARD_ACTIONS:
         nodes.reverse()
+    if timer := dict(step.arguments).get("timer"):
+        return f"{step.action} {timer}", nodes[0], nodes[1]
     return step.action, nodes[0], nodes[1] if len(nodes) > 1 else ""
 
 

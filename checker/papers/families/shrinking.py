@@ -32,7 +32,7 @@ from roamcheck.spec.messages import Frame
 
 from .launcher import Launcher
 from .network import RunningBrokers
-from .runs import BrokerRun, Placement, RunStep, Setup, is_move
+from .runs import BrokerRun, Placement, RunStep, Setup, is_move, verb
 from .universe import PUBLISHERS
 
 STEP_BUDGET = 300_000  # per run; only a failure that needs a large network uses it up
@@ -126,7 +126,7 @@ def shrink(
 
 def is_choice(step: RunStep) -> bool:
     """Return whether the environment takes the step: a move, a loss or an early retransmission."""
-    return is_move(step) or step[0] in ("lose", "repeat")
+    return is_move(step) or verb(step) in ("lose", "repeat")
 
 
 def calm_start(run: BrokerRun) -> int:
@@ -570,7 +570,7 @@ def renamed(schedule: Schedule, names: Mapping[str, str]) -> Schedule:
     steps = [
         ScheduleStep((action, new(u), new(v)), tuple(map(new, message)), at_rest)
         for (action, u, v), message, at_rest in schedule.steps
-        if new(u) != new(v)
+        if new(u) != new(v) or u == v  # a node's timer may run for the node itself
     ]
     return Schedule(setup, steps)
 

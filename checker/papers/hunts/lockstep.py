@@ -18,6 +18,7 @@ from random import Random
 from roamcheck.checker.papers.families.hunt import Hunt
 from roamcheck.checker.papers.families.network import RunningBrokers
 from roamcheck.checker.papers.families.runs import BrokerRun
+from roamcheck.model.papers.scenario.data import Free
 
 from .drawing import ScenarioDriver, draw_setup
 from .hunter import Hunter
@@ -38,6 +39,10 @@ class LockstepDriver(ScenarioDriver):
         self.rest_chance = self.pick(REST_CHANCES)
         self.gaps = 0  # the number of calls of `advance` so far
         self.survived_rests = 0
+
+    def draw_faults(self, free: Free) -> dict[str, list[int]]:
+        """Draw none. A budget of early timeouts that one protocol has would change its moves."""
+        return {}
 
     def advance(self) -> None:
         """After a move, play a few pulses, or else run to quiescence and check the properties."""

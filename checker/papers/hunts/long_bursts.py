@@ -72,6 +72,7 @@ class LongBurstDriver(BurstDriver):
     def run_burst(self, seed: int, shortened: LongBurst | None) -> BrokerRun:
         """Make a run with a long burst, and return it. `shortened`, if given, fixes the length."""
         network = self.network
+        self.postpone_timers(1 if self.pattern.obstacle else 0)
         if self.pattern.obstacle == "cut":
             self.take(("link-down", self.parent, self.home))
             self.work()
@@ -90,6 +91,7 @@ class LongBurstDriver(BurstDriver):
             self.take(("attach", self.actor, self.parent if self.pattern.ending else self.home))
         self.deaf = None
         self.mend()
+        self.postponed = []
         self.work()
         # Make other moves afterwards only if the burst was long. Other seeds cover short bursts.
         is_due = length > 2 * USUAL_LIMITS[-1] if shortened is None else shortened.has_sequel

@@ -125,6 +125,7 @@ def metered(launcher: Launcher, setup: Setup) -> RunningBrokers:
 
 def repeat(moves: Sequence[RunStep], network: RunningBrokers) -> None:
     """Make each move and run to quiescence after it. Stop at a move that is not enabled."""
+    network.settle()  # a timer may run from the start
     for move in moves:
         if network.is_over or not network.take(move):
             return

@@ -9,7 +9,6 @@ import roamcheck
 from roamcheck import ModelError, Timer, UsageError, check, load, pubsub, variant
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine
-from roamcheck.checker.papers.variants.fingerprint import fingerprint
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.algorithms.clients import ClientReaction
 from roamcheck.spec.messages import Mig, Sub, describe
@@ -380,7 +379,7 @@ def test_a_nested_message_is_shown_with_its_kind():
 
 def test_timers_change_the_hash_only_of_a_variant_that_has_some():
     # Release 0.15.0 had no timers, and stored this hash in its traces.
-    assert fingerprint(variant(BASE, hops=True)).startswith("221c847cffddb8f7")
+    assert variant(BASE, hops=True).code().startswith("221c847cffddb8f7")
     codes = {
         variant(BASE, timers={"t": Timer(sendable, timeout, awaits_reply)}).code()
         for timeout in (send_queue, expire)

@@ -297,7 +297,8 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     line = with_last_values(line)
     extended = with_last_values(line + option)
     if name in form.required.split():
-        assert call(line).returncode == 2
+        # Without its model, `replay` only lists the steps.
+        assert call(line).returncode == (3 if line.startswith("replay") else 2)
         assert call(form.line).returncode in (0, 1)
     elif name in form.refused.split():
         assert_refused(call(extended), f"--{name}")

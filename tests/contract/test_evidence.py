@@ -163,9 +163,7 @@ def scenario_files(empty_folder):
 
 
 def words(verb, target, options):
-    names = {"properties": "property", "params": "set"}
-    if verb == "sweep":
-        names["examples"] = "seeds"
+    names = {"properties": "property", "params": "set", "examples": "seeds"}
     yield from (verb, *filter(None, [target]))
     for name, given in options.items():
         values = given if isinstance(given, list | tuple) else [given]

@@ -53,9 +53,9 @@ def run(line):
 
 
 def test_every_command_is_listed():
-    """`hunt` and `prove` need a model with a graph, and have tests of their own."""
+    """`prove` needs a model with a graph, and has tests of its own."""
     refused = {line.split()[0] for line in REFUSED}
-    assert refused | ACCEPTED | WITHOUT_PYTHON_MODELS == COMMANDS.keys() - {"hunt", "prove"}
+    assert refused | ACCEPTED | WITHOUT_PYTHON_MODELS == COMMANDS.keys() - {"prove"}
 
 
 @pytest.mark.parametrize(("line", "feature"), REFUSED.items())

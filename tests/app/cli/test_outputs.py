@@ -102,6 +102,8 @@ def test_an_option_that_writes_refuses_the_users_files_and_options(command, flag
         values = [*FILES, "soft.json", "hard.json", "--debug", "results.d"]
     else:
         command = WORDS[command] + " --out new.d" * (command == "evaluate" and flag != "--out")
+        if flag == "--database":
+            command = "hunt figure-1b --seeds 1"
         if flag == "--data":
             command = "serve mft-pubsub-r b1 --peers peers.toml"
         if command.startswith("report"):

@@ -263,7 +263,6 @@ def test_missing_z3_gives_install_hint(
         ("check",),
         ("check", "figure-1b", "--enumerate"),
         ("scenarios",),
-        ("scenarios", "--enumerate", "list"),
     ],
 )
 def test_commands_need_a_target_or_the_enumerate_flag_but_not_both(

@@ -74,20 +74,12 @@ def test_moves_are_drawn_among_exactly_the_enabled_ones(heartbeats):
             assert enabled_moves(candidate, state, kind) == enabled
 
 
-@pytest.mark.parametrize("options", ["--unordered", "--seed 1"])
-def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path, options):
-    line = f"--generate 1 --brokers 32 --subscribers 32 --moves 30 {options}"
+def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path):
+    line = "--generate 1 --brokers 32 --subscribers 32 --moves 30"
     with patch(f"{draw_candidate.__module__}.draw_candidate", wraps=draw_candidate) as draw:
         _, (scenario,) = planned(tmp_path, line)
     assert draw.call_count == 1
     assert from_data(as_data(scenario), "drawn").moves == scenario.moves
-
-
-def test_a_named_seed_keeps_its_scenarios_even_if_drawing_them_is_slow(tmp_path, tmp_path_factory):
-    line = "--generate 5 --moves 2 --seed 1"
-    _, scenarios = planned(tmp_path, line)
-    with patch("roamcheck.app.cli.commands.papers.generation.QUICK_WORK", 0):
-        assert planned(tmp_path_factory.mktemp("again"), line)[1] == scenarios != []
 
 
 def test_sweep_generates_partitions_and_merges_by_default(tmp_path):
@@ -132,4 +124,4 @@ def test_a_sweep_is_not_resumed_with_the_scenarios_of_another_seed(tmp_path):
     roamcheck(*SWEEP, "--generate=4", "--seed=0", cwd=tmp_path)
     result, _ = planned(tmp_path, "--generate 4 --seed 1 --resume")
     assert result.returncode == 2
-    assert "checksum of the scenarios" in result.stderr
+    assert "its seed is 0, here it is 1" in result.stderr

@@ -6,6 +6,7 @@ import pytest
 
 from roamcheck import Network, Program, check, replay
 from roamcheck.checker.counterexamples.traces.stored import network_format
+from roamcheck.checker.stored.digests import unsorted_portable_digest
 
 LIBRARY = """
 class Early(Exception): pass
@@ -57,8 +58,9 @@ def test_a_library_may_order_classes_by_their_addresses(retrying, tmp_path):
 def test_the_digests_of_earlier_releases_keep_that_order(retrying, tmp_path, monkeypatch):
     retrying.ERRORS.reverse()
     current = stored_trace(tmp_path).read_text()
-    digest = network_format.portable_digest
-    monkeypatch.setattr(network_format, "portable_digest", lambda state, **_: digest(state, False))
+    monkeypatch.setattr(
+        network_format, "portable_digest", lambda state, **_: unsorted_portable_digest(state)
+    )
     path = stored_trace(tmp_path)
     assert path.read_text() != current
     assert replay(path, network()).violation

@@ -10,6 +10,7 @@ from typing import Final
 
 SCENARIO: Final = "roamcheck-scenario/5"
 TRACE: Final = "roamcheck-trace/4"
+WRITTEN_TRACE: Final = "roamcheck-trace/5"  # only for a trace that starts from a given state
 NETWORK_TRACE: Final = "roamcheck-network-trace/6"
 LOG: Final = "roamcheck-log/4"
 NETWORK: Final = "roamcheck-network/1"
@@ -24,7 +25,7 @@ FRONTIER: Final = "roamcheck-frontier 2"
 BROKER_DATA: Final = "roamcheck-broker-data/1"
 MARKERS: Final = (
     SCENARIO,
-    TRACE,
+    WRITTEN_TRACE,
     NETWORK_TRACE,
     LOG,
     NETWORK,

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import field
-from typing import TYPE_CHECKING
+from dataclasses import field, replace
+from typing import TYPE_CHECKING, Self
 
 from roamcheck.checker.core.system import ONLY_CHECK, System
 from roamcheck.model.compiler.network_layout import NodeBinding
@@ -54,6 +54,10 @@ class BuildableNetwork(System):
     @property
     def runtime(self) -> Runtime:
         return network_runtime(self.network)
+
+    def as_loaded(self) -> Self:
+        system = super().as_loaded()
+        return replace(system, merges_dicts=False, excluded_failures=(), seeks_livelock=False)
 
     def refuse_opaque_nodes(self, feature: str, advice: str) -> None:
         for blueprint in self.network.blueprints():

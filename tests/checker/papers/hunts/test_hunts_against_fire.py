@@ -22,6 +22,7 @@ from roamcheck.spec.properties import PROPERTIES
 from roamcheck.spec.protocols import PROTOCOLS
 from roamcheck.spec.readings import HEARTBEATS, READINGS, REPAIRED
 from support.tables import sample
+from support.timed_variants import CASES
 
 SEEDS = range(2)
 OTHER_MOVES = 25
@@ -201,6 +202,19 @@ def test_all_assumptions_agree(values, protocol, layers):
 )
 def test_a_property_agrees_beyond_the_violations_of_others(name):
     compare(protocol="mft-pubsub", properties=[name])
+
+
+@pytest.mark.parametrize("world", WORLDS)
+@pytest.mark.parametrize("name", CASES)
+def test_a_variants_timers_agree(name, world):
+    seeds = Random(name + world).sample(range(1_000), 1)
+    lossy = {"assumptions": {"radio": "silent"}} if name in ("resends", "gives-up") else {}
+    compare(seeds, range(2, 4), protocol=CASES[name][1], world=world, **lossy)
+
+
+def test_a_variants_timer_agrees_on_acknowledged_links():
+    lossy = {"assumptions": {"radio": "silent"}, "reading": {"acknowledged-links": "on"}}
+    compare(protocol=CASES["batches"][1], repeats=2, **lossy)
 
 
 def mutants_by_failure():

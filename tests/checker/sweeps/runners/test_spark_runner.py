@@ -46,6 +46,7 @@ from support.sweeps import (
     stable_rows,
     sweep_into,
 )
+from support.timed_variants import EXPIRY
 
 SCENARIO = ("child-above-parent",)
 pytestmark = pytest.mark.xdist_group("spark")  # the tests share one slow-starting session
@@ -112,6 +113,13 @@ def sweep_both_ways(session, tmp_path, monkeypatch):
         return report
 
     return run
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("options", "exit_code"), [("--moves=10", 1), ("--loss=0", 0)])
+def test_a_variants_timers_fire_alike_on_spark(sweep_both_ways, tmp_path, options, exit_code):
+    (tmp_path / "expiry.py").write_text(EXPIRY, encoding="utf-8")
+    assert sweep_both_ways(f"--protocol=expiry.py --brokers=3 --seeds=8 {options}", exit_code)
 
 
 # The next two tests take over 5 s, but are not marked slow: CI must run these paths on real Spark.

@@ -29,6 +29,7 @@ from support.timed_variants import (
     do_nothing,
     expiring,
     resending,
+    send_queue,
 )
 
 SMALL = {"brokers": 2, "kinds": ["client-move"], "moves": 8, "examples": 10, "workers": 1}
@@ -163,6 +164,20 @@ def test_a_measurement_ends_only_when_the_timers_have_delivered_everything(rate,
         counts = measured(batching(), seed, rate, reading={"acknowledged-links": links})
         assert (counts.delivered, counts.converged, counts.restless) == (24, True, False)
         assert bool(counts.lost) == bool(rate)
+
+
+def send_one(i, s, rules):
+    _, sends = send_queue(i, s, rules)
+    return Reaction(i.with_queue(s, i.queue(s)[1:]), sends[:1])
+
+
+def test_a_measurement_waits_for_timers_that_pass_on_one_event_each():
+    workload = replace(WORKLOAD, brokers=range(6, 7), events=range(100, 101))
+    hunt = make_hunt(brokers=range(6, 7), protocol=batching(timeout=send_one))
+    hunter = Hunter(hunt, scenario=universe_of(workload))
+    for seed in range(6):
+        counts = LossyRun(hunter, workload, seed, 0).counts()
+        assert (counts.delivered, counts.restless) == (200, False)
 
 
 def test_a_measured_expiry_takes_some_stored_events_but_not_all():

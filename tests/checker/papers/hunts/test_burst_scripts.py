@@ -80,7 +80,7 @@ def test_a_run_of_bursts_ends_at_rest(monkeypatch):
 def test_a_busy_broker_reads_nothing_from_brokers(step, is_held):
     driver = driver_of()
     driver.obstruct(Pattern(("publish",), "busy"))
-    assert driver.is_held(*step) == is_held
+    assert driver.is_held(step) == is_held
 
 
 @pytest.mark.parametrize(("coin", "expected"), [(0.59, "link-down link-down"), (0.6, "")])

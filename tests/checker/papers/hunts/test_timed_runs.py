@@ -247,5 +247,5 @@ def test_timers_do_not_change_the_moves_of_a_paired_run():
 def test_a_comparison_finds_what_an_expiry_breaks(tmp_path):
     path = Path(tmp_path, "expiry.py")
     path.write_text(EXPIRY, encoding="utf-8")
-    options = {"seeds": 6, "brokers": "2-3", "scenarios": "client-then-broker"}
+    options = {"seeds": 10, "brokers": "2-3", "scenarios": "client-then-broker"}
     assert roamcheck.compare(str(path), out=tmp_path / "out", **options).verdict == "worse"

@@ -63,7 +63,7 @@ def written_node(layout: ScenarioLayout, old: Any, new: Any) -> Any:
             f"{old.me} must be of class {type(old).__name__}, not {type(new).__name__}; change a"
             f" copy of state.nodes[{old.me!r}]"
         )
-    hints = dict(field_hints(type(old)))
+    hints = dict(record_fields(type(old)))
     for field in fields(old):
         where, value = f"{old.me}.{field.name}", getattr(new, field.name)
         if value is getattr(old, field.name) or field.name in dict(own_fields(old)):
@@ -158,10 +158,9 @@ def fits(layout: ScenarioLayout, value: Any, hint: Any) -> bool:
 
 def record_fields(cls: Any) -> tuple[tuple[str, Any], ...]:
     """Return the name and annotation of each field of a dataclass or NamedTuple, or else ()."""
-    if is_dataclass(cls):
-        return field_hints(cls)
-    hints = dict(field_hints(cls)) if hasattr(cls, "_fields") else {}
-    return tuple((name, hints.get(name, Any)) for name in getattr(cls, "_fields", ()))
+    if hasattr(cls, "_fields"):  # one from `collections.namedtuple` has no annotations
+        return tuple((name, dict(field_hints(cls)).get(name, Any)) for name in cls._fields)
+    return field_hints(cls) if hasattr(cls, "__dataclass_fields__") else ()
 
 
 def class_name(cls: type) -> str:

@@ -1,4 +1,4 @@
-"""The markers, such as "roamcheck-trace/4", that give the format and version of each stored file.
+"""The markers, such as "roamcheck-trace/5", that give the format and version of each stored file.
 
 Adding a key or a column keeps a format's version. Any other change needs a new version and a
 migration; see docs/reference/compatibility.md.
@@ -9,8 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 SCENARIO: Final = "roamcheck-scenario/5"
-TRACE: Final = "roamcheck-trace/4"
-WRITTEN_TRACE: Final = "roamcheck-trace/5"  # only for a trace that starts from a given state
+TRACE: Final = "roamcheck-trace/5"
 NETWORK_TRACE: Final = "roamcheck-network-trace/6"
 LOG: Final = "roamcheck-log/4"
 NETWORK: Final = "roamcheck-network/1"
@@ -25,7 +24,7 @@ FRONTIER: Final = "roamcheck-frontier 2"
 BROKER_DATA: Final = "roamcheck-broker-data/1"
 MARKERS: Final = (
     SCENARIO,
-    WRITTEN_TRACE,
+    TRACE,
     NETWORK_TRACE,
     LOG,
     NETWORK,

@@ -199,7 +199,7 @@ def test_trace_format_lists_the_arguments_of_every_action() -> None:
                 assert names in ARGUMENTS[step.action], step
                 assert (step.kind is not StepKind.ENVIRONMENT) == (step.action in NON_MOVE_ACTIONS)
                 seen.add(step.action)
-    assert seen == set(ARGUMENTS)
+    assert seen == set(ARGUMENTS) - {"expire"}  # only a variant has timers
 
 
 # ---- determinism ---------------------------------------------------------------------------------

@@ -12,8 +12,10 @@ import pytest
 
 from roamcheck import check, load
 from roamcheck.checker.engines import auto
+from roamcheck.checker.papers.enumeration import generator
 from roamcheck.checker.papers.enumeration.constraints import PhraseError, parse_constraint
 from roamcheck.checker.papers.enumeration.drawing import draw_candidate
+from roamcheck.checker.papers.enumeration.feasibility import all_moves_fire
 from roamcheck.checker.papers.enumeration.generator import (
     ScenarioEncoding,
     enumerate_scenarios,
@@ -26,6 +28,7 @@ from roamcheck.checker.papers.enumeration.space import (
     DURABLE,
     JOIN,
     LINK_DOWN,
+    LINK_UP,
     MERGE,
     MIGRATE,
     NONE,
@@ -416,3 +419,39 @@ def test_scenario_count_estimate_stops_at_limit() -> None:
 def test_scenario_enumeration_rejects_inconsistent_bounds(make: Any, message: str) -> None:
     with pytest.raises(BoundsError, match=message):
         make()
+
+
+@pytest.mark.parametrize(
+    ("kinds", "heartbeats"),
+    [
+        ((CLIENT_MOVE, LINK_DOWN, MERGE, DURABLE), False),
+        ((VOLATILE, PUBLISHER_MOVE, SUBSCRIBE, UNSUBSCRIBE, JOIN, MIGRATE), False),
+        ((CLIENT_MOVE, LINK_DOWN, LINK_UP, DURABLE), True),
+    ],
+)
+def test_unordered_moves_are_feasible_exactly_if_one_search_fires_them_all(
+    monkeypatch, kinds, heartbeats
+):
+    size = ScenarioSize(brokers=2, moves=3)
+    bounds = EnumerationBounds((size,), kinds, ordered=False, heartbeats=heartbeats)
+    outcomes = set()
+
+    def compared(candidate):
+        expected = all_moves_fire(to_scenario(candidate))
+        assert is_feasible(candidate) == expected, candidate
+        outcomes.add(expected)
+        return expected
+
+    monkeypatch.setattr(generator, "is_feasible", compared)
+    assert [*islice(enumerate_scenarios(bounds), 1_000)]
+    assert outcomes == {True, False}
+
+
+def test_the_solver_is_asked_a_few_times_for_each_unordered_scenario(monkeypatch):
+    queries = []
+    monkeypatch.setattr(
+        generator, "is_satisfiable", lambda *query: queries.append(query) or is_satisfiable(*query)
+    )
+    bounds = EnumerationBounds((ScenarioSize(moves=5),), ordered=False)
+    assert len([*islice(enumerate_scenarios(bounds), 100)]) == 100
+    assert len(queries) < 500  # the pairs to order would take 1,500 alone

@@ -56,7 +56,7 @@ class NetworkGuards:
     @cached_property
     def steps(self) -> FunctionGuards:
         """The guards for the handlers of frozen nodes, and for function moves."""
-        nodes = (node for nodes in self.network.initial_nodes() for node in nodes.values())
+        nodes = self.network.distinct_nodes()
         frozen = [type(n) for n in nodes if not isinstance(n, Blueprint) and not is_snapshot(n)]
         guards = FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
         guards.explores_built_sets = network_runtime(self.network).reruns_handlers
@@ -73,9 +73,8 @@ class NetworkGuards:
             sealed=sealed_packages(network),
         )
         # A property may call the nodes' methods, which a scan of its globals would not find.
-        for nodes in network.initial_nodes():
-            for node in nodes.values():
-                guards.shared.add_named_members(kind_of(node))
+        for node in network.distinct_nodes():
+            guards.shared.add_named_members(kind_of(node))
         # `guards` ignores changes to `harmless` globals and to the logging module's data.
         # `OutsideReads` warns if a property reads such an object, which handlers may change.
         reached = guards.shared.scan.visited.values()

@@ -119,12 +119,27 @@ class Lockstep:
         self.execution = []
         self.remaining -= 1
         state = self.record(None, self.executor.start)
-        position: Position | None = self.follow(None, state, self.initial_rows)
+        position: Position | None = self.follow(None, state, self.closest_starts(state))
         assert position is not None
         if not self.compare_bounds(position):
             return
         while position is not None:
             position = self.visit(position, may_go_on=len(self.execution) <= max_length)
+
+    def closest_starts(self, state: State) -> list[Row]:
+        """Return the initial rows that may equal `state`, or the closest rows if none does.
+
+        There may be thousands, so each slot in turn rules out rows by its few distinct values.
+        """
+        rows = self.initial_rows
+        for slot, live in enumerate(state):
+            value_ids = {row[slot] for row in rows}
+            if len(value_ids) > 1:
+                equal = {each for each in value_ids if not self.compare_slot(slot, live, each)}
+                if not equal:
+                    break
+                rows = [row for row in rows if row[slot] in equal]
+        return rows
 
     # ---- steps -----------------------------------------------------------------------------------
 

@@ -1,0 +1,54 @@
+"""Let the initial states of a network share their equal nodes.
+
+Thousands of initial states are usually combinations of a few dozen nodes. Once those are shared,
+each lint and each constructor runs once for a node, and not once for each of its copies.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import Any
+
+from roamcheck.nodes.class_node import Blueprint, is_record
+from roamcheck.nodes.values.identity import PLAIN, attributes
+
+MAX_DEPTH = 3  # of nested tuples and frozensets; deeper ones must be the same object
+
+
+def with_shared_nodes(states: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the initial states, with one object for all indistinguishable nodes of one name."""
+    by_address = {id(node): node for nodes in states for node in nodes.values()}
+    numbers: dict[Hashable, int] = {}  # these stand for the keys, which are slow to hash
+    number = {a: numbers.setdefault(_node_key(n), len(numbers)) for a, n in by_address.items()}
+    # The last copy is kept, since `initial_reads` looks for the objects of the last state.
+    shared = {(name, number[id(n)]): n for nodes in states for name, n in nodes.items()}
+    return [{name: shared[name, number[id(n)]] for name, n in nodes.items()} for nodes in states]
+
+
+def _node_key(node: Any) -> Hashable:
+    """Return a key that two nodes share only if their classes and all their parts are the same.
+
+    `==` would not do: it confuses 1 with True, may skip fields, and runs the user's code.
+    """
+    kind: Any = type(node)
+    if kind is Blueprint and not node.defaults:
+        kind, items, named = node.kind, node.args, node.kwargs
+    elif not is_record(node) or kind.__eq__ is object.__eq__:  # the model may ask `node is IDLE`
+        return id(node)
+    elif isinstance(node, tuple):
+        items, named = (*tuple.__iter__(node),), attributes(node)
+    elif kind.__new__ is object.__new__:  # a base such as `int` has more than its attributes
+        items, named = (), attributes(node)
+    else:
+        return id(node)
+    return id(kind), *named, *(_part_key(part, MAX_DEPTH) for part in (*items, *named.values()))
+
+
+def _part_key(value: Any, depth: int) -> Hashable:
+    """Return a key for a field or an argument. A value that may be mutable equals only itself."""
+    kind = type(value)
+    if kind in PLAIN:
+        return kind, value
+    if depth and (kind is tuple or kind is frozenset):
+        return kind, *(_part_key(item, depth - 1) for item in value)
+    return id(value)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -28,6 +29,28 @@ GROUP_FILES = 100  # the most files in a group; each table has a large memory ov
 # as strings it would take most of a row's memory.
 LINE_NAMES = "lines.list.element"
 DAMAGE_HINT = "restore it, or move it out of the folder and run sweep --resume to redo its jobs"
+
+
+class _NoPandas:
+    @staticmethod
+    def find_spec(name: str, path: object = None, target: object = None) -> None:
+        if name == "pandas":
+            raise ModuleNotFoundError(name=name)
+
+
+def keep_pandas_unloaded() -> None:
+    """Make Arrow believe that pandas is not installed, unless it is loaded already.
+
+    Arrow imports pandas for its first array, only to test whether the list is a `Series`. That
+    costs a small sweep a sixth of its time. Arrow remembers a failed import, and tries again only
+    when it is asked to convert to or from pandas. So only a command without Spark may call this.
+    """
+    # A finder must refuse the import, since Cython takes a None in `sys.modules` for the module.
+    sys.meta_path.insert(0, _NoPandas)
+    try:
+        pa.array([0])  # without a type, since inferring one makes a separate attempt
+    finally:
+        sys.meta_path.remove(_NoPandas)
 
 
 def to_table(rows: Sequence[Mapping[str, Any]], schema: pa.Schema) -> pa.Table:

@@ -17,7 +17,6 @@ from typing import cast
 import pyarrow as pa
 
 from roamcheck.checker.counterexamples.traces.news import grouped
-from roamcheck.checker.families.networks.settings import link_list
 from roamcheck.checker.papers import trace_format
 from roamcheck.checker.papers.coverage.line_coverage import printed_lines
 from roamcheck.checker.papers.families.blame import BLAMES
@@ -243,6 +242,8 @@ def example_order(row: JobRow) -> tuple[int, ...]:
 
 def example_network(row: JobRow) -> Row:
     if row["graph"] is not None:
+        from roamcheck.checker.families.networks.settings import link_list  # loads networkx
+
         graph = json.loads(row["graph"])
         description = f"Links at the start: {row.get('links') or link_list(graph)}."
         return {

@@ -6,8 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcheck.checker.hunts.networks.search import Convergence
-from roamcheck.checker.hunts.totals import HuntTotals, RunFacts
+from roamcheck.checker.hunts.totals import Convergence, HuntTotals, RunFacts
 from roamcheck.checker.stored.sweeps.rows import RowUpgrade
 from roamcheck.checker.sweeps.plans.hunts.results import (
     BLOCK_SEEDS,

@@ -44,6 +44,7 @@ class RunMix:
     flapping: float = 0  # the probability that a new link fails during its handshake
     returning: float = 0.2  # the probability that an absent client returns before the next move
     aim: float = 0  # the probability that a move targets a busy or recently moved node
+    overlaps_merges: bool = False  # whether the merges that end a run race with each other
     wide_filters: tuple[str, ...] = ()  # if not empty, these filters replace the usual three
     habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
 
@@ -60,4 +61,4 @@ def decode(digits: Sequence[int]) -> RunMix:
     remaining = iter(digits)
     settings = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return RunMix(weights, wide_filters=(), habit=(), **settings)
+    return RunMix(weights, overlaps_merges=False, wide_filters=(), habit=(), **settings)

@@ -65,7 +65,8 @@ def steps_of(schedule):
 @pytest.mark.parametrize(("kinds", "peers"), [(["link-down"], ["b2", "b3"]), (["merge"], [])])
 def test_only_a_crash_is_replaced_and_only_by_an_allowed_fault(kinds, peers):
     best = schedule_of(("detach", "s1", ""), ("crash", "b1", "durable"))
-    shrinker = SimpleNamespace(best=best, hunter=SimpleNamespace(hunt=SimpleNamespace(kinds=kinds)))
+    launcher = SimpleNamespace(hunt=SimpleNamespace(kinds=kinds))
+    shrinker = SimpleNamespace(best=best, launcher=launcher)
     expected = [[("detach", "s1", ""), ("link-down", "b1", peer)] for peer in peers]
     assert [*map(steps_of, shrinking.milder_faults(shrinker))] == expected
 

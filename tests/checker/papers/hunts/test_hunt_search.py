@@ -144,7 +144,7 @@ def test_search_and_sweep_share_the_spellings_of_radio():
 
 
 def test_a_run_counts_against_every_property_that_it_violates():
-    process, record = hunted("--brokers 2-8 --seeds 12 --seed 5 --tell all")
+    process, record = hunted("--brokers 2-6 --seeds 12 --seed 11 --tell all")
     counts = record["failing_runs"]
     assert counts["eventual-delivery"] == counts["delivered"] > 0
     assert counts["routing-converged"] >= counts["no-routing-loop"] > 0

@@ -120,7 +120,7 @@ def run(line):
 
 
 def test_a_schedule_that_the_base_survives_is_not_inherited():
-    result = hunt(**LOST, seed=184, examples=1)
+    result = hunt(**LOST, seed=16, examples=1)
     [finding] = result.findings
     assert (finding.base, finding.blame) == ("survives", "own")
     assert finding.cause.functions == ("on_return",)
@@ -150,8 +150,8 @@ def test_first_goes_on_to_the_first_regression():
 
 @pytest.mark.parametrize("examples", [1, pytest.param(300, marks=pytest.mark.slow)])
 def test_renamed_and_added_messages_are_no_regression(examples):
-    # In this seed, the base fails only if `Wrapped` stands for its MIG, and `Noise` for nothing.
-    options = {"brokers": "2-32", "seed": 402, "examples": examples, "regressions": True}
+    # In this seed, the base fails only if it skips some of the variant's messages, but not all.
+    options = {"brokers": "2-32", "seed": 471, "examples": examples, "regressions": True}
     result = hunt(protocol="mine.py:renamed", **options)
     assert not result.findings
     assert result.inherited_runs == result.cut_short_runs > 0
@@ -184,7 +184,7 @@ def test_a_mutant_is_compared_with_the_unchanged_protocol():
 
 def test_a_scenario_with_too_many_schedules_is_still_a_regression(monkeypatch):
     monkeypatch.setattr(confirmation, "MAX_STATES", 2)
-    result = hunt(**LOST, seed=4, examples=1, regressions=True)
+    result = hunt(**LOST, seed=13, examples=1, regressions=True)
     assert (result.exit_code, result.findings[0].base) == (1, "survives")
 
 
@@ -206,14 +206,14 @@ def test_the_gate_fails_unless_the_base_fails_too(
 ):
     monkeypatch.setattr(findings, "judge_base", lambda *_: base)
     monkeypatch.setitem(pytestconfig.stash, RESULTS, {})  # whose keys know nothing of that patch
-    answer = roamcheck(**LOST, seed=4, examples=1, regressions=True)
+    answer = roamcheck(**LOST, seed=13, examples=1, regressions=True)
     with pytest.raises(pytest.fail.Exception, match=f"base +mft-pubsub {words}"):
         getattr(answer, assertion)()
 
 
 def test_a_variants_saved_scenario_does_not_pass_in_silence_without_it():
     _, record = run(
-        "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seed 4 --seeds 1"
+        "hunt --protocol mine.py:dropping --brokers 2-8 --property delivered --seed 13 --seeds 1"
         " --regressions --traces saved --json -"
     )
     [finding] = record["findings"]

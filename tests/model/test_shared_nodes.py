@@ -9,6 +9,7 @@ import pytest
 
 from roamcheck import Inject, ModelError, Network, Node, check
 from roamcheck.checker.core.audit.lockstep import Lockstep
+from roamcheck.model.shared_nodes import with_shared_nodes
 from roamcheck.nodes.guards import frozen_lint
 
 
@@ -60,7 +61,7 @@ def is_small(a, b, c):
 @pytest.mark.parametrize("crashes", [0, 1])
 def test_every_combination_of_shared_nodes_is_searched_and_audited(kind, crashes):
     seen = Network(cells(kind), moves=[Inject("a", 0)], crashes=crashes, always=[is_small])
-    assert len(seen.distinct_nodes()) == 12
+    assert len(with_shared_nodes(seen).distinct_nodes()) == 12
     result = check(seen)
     assert result["is_small"].status == "holds"
     assert len(result.model.initial_states) == 64
@@ -86,7 +87,7 @@ def test_every_combination_of_shared_nodes_is_searched_and_audited(kind, crashes
     ids=range(12),
 )
 def test_nodes_that_code_could_tell_apart_are_not_shared(pair):
-    assert len(Network([{"a": node} for node in pair]).distinct_nodes()) == 2
+    assert len(with_shared_nodes(Network([{"a": n} for n in pair])).distinct_nodes()) == 2
 
 
 def test_a_mistake_in_one_node_of_many_is_found():

@@ -6,23 +6,32 @@ each lint and each constructor runs once for a node, and not once for each of it
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
+from dataclasses import replace
 from typing import Any
 
+from roamcheck.model.network import Network
 from roamcheck.nodes.class_node import Blueprint, is_record
 from roamcheck.nodes.values.identity import PLAIN, attributes
 
 MAX_DEPTH = 3  # of nested tuples and frozensets; deeper ones must be the same object
 
 
-def with_shared_nodes(states: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the initial states, with one object for all indistinguishable nodes of one name."""
-    by_address = {id(node): node for nodes in states for node in nodes.values()}
-    numbers: dict[Hashable, int] = {}  # these stand for the keys, which are slow to hash
-    number = {a: numbers.setdefault(_node_key(n), len(numbers)) for a, n in by_address.items()}
-    # The last copy is kept, since `initial_reads` looks for the objects of the last state.
-    shared = {(name, number[id(n)]): n for nodes in states for name, n in nodes.items()}
-    return [{name: shared[name, number[id(n)]] for name, n in nodes.items()} for nodes in states]
+def with_shared_nodes(network: Network) -> Network:
+    """Return the network with one object for all indistinguishable initial nodes of one name."""
+    states = network.initial_nodes()
+    if len(states) != len(network.nodes):  # validation refuses the other entries
+        return network
+    keys = {id(node): _node_key(node) for node in network.distinct_nodes()}
+    shared: dict[Hashable, Any] = {}
+    for nodes in states:
+        for name, node in nodes.items():
+            # Lints know some objects by address: `creation_sites` the blueprints of the first
+            # state, and `initial_reads` the frozen nodes of the last.
+            if type(node) is not Blueprint or (name, keys[id(node)]) not in shared:
+                shared[name, keys[id(node)]] = node
+    initial = [{name: shared[name, keys[id(n)]] for name, n in nodes.items()} for nodes in states]
+    return replace(network, nodes=initial)
 
 
 def _node_key(node: Any) -> Hashable:

@@ -1,13 +1,15 @@
-"""The sources of the extension, and the digest by which a stale build is recognized.
+"""The sources of the two compiled modules, and the digests by which a stale build is recognized.
 
 setup.py runs this file before roamcheck is installed, so it imports only the standard library.
 """
 
 import os
+from collections.abc import Callable
 from hashlib import sha256
 
 MAIN_SOURCE = "extension.pyx"
 INCLUDED_SUFFIXES = (".pxi", ".pxd", ".h")
+SCAN_SOURCES = ("compiled_scans.pyx", "scans.py")
 
 
 def is_source(name: str) -> bool:
@@ -28,3 +30,8 @@ def source_digest() -> int:
                 content = file.read()
             hasher.update(f"{folder.removeprefix(root)}/{name} {len(content)}\n".encode() + content)
     return int.from_bytes(hasher.digest()[:8])
+
+
+def scans_digest(read: Callable[[str], bytes]) -> int:
+    """Return a 64-bit hash of the compiled scans' sources. `read` returns a file of this folder."""
+    return int.from_bytes(sha256(b"\0".join(map(read, SCAN_SOURCES))).digest()[:8])

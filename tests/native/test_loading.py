@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 import sys
+from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,12 @@ except ImportError:
 assert native.is_built() == (extension is not None)
 print(native.why_missing())
 """
+SCANS = """
+import sys
+sys.path.insert(0, sys.argv[1])
+from roamcheck.native.scans import value_of
+print(value_of.__module__.rpartition(".")[2], value_of((("s1", 7),), "s1", None))
+"""
 
 
 @pytest.fixture
@@ -32,9 +39,13 @@ def copy(tmp_path):
     return parent / "native"
 
 
-def why_missing(site):
-    command = [sys.executable, "-I", "-S", "-c", REPORT, str(site)]
+def output_of(code, site):
+    command = [sys.executable, "-I", "-S", "-c", code, str(site)]
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+
+def why_missing(site):
+    return output_of(REPORT, site)
 
 
 def test_the_extension_is_built_from_these_sources():
@@ -74,7 +85,7 @@ def test_the_extension_is_loaded_from_a_zip_file(copy, tmp_path):
 
 def test_a_zip_file_for_another_python_is_explained(copy, tmp_path):
     for library in copy.glob("*.so"):
-        library.rename(copy / "extension.cpython-30-other.so")
+        library.rename(copy / f"{library.name.split('.')[0]}.cpython-30-other.so")
     archive = shutil.make_archive(str(tmp_path / "wheel"), "zip", copy.parents[1])
     assert "none for this Python and platform" in why_missing(archive)
 
@@ -86,3 +97,21 @@ def test_the_version_of_checkpoints_and_executors_covers_the_sources(copy, sourc
     (copy / source).write_text("changed")
     assert sorted(sources.source_files(copy, "native")) != before
     assert native.__name__ in sources.VERDICT_PACKAGES
+
+
+@pytest.mark.parametrize("is_zipped", [False, True], ids=["folder", "zip file"])
+@pytest.mark.parametrize("fault", [None, "scans.py", "compiled_scans.pyx", "missing", "damaged"])
+def test_only_a_current_build_replaces_the_plain_scans(copy, tmp_path, fault, is_zipped):
+    (library,) = copy.glob(f"compiled_scans{EXTENSION_SUFFIXES[0]}")
+    if fault == "missing":
+        library.unlink()
+    elif fault == "damaged":
+        library.write_bytes(b"damaged")
+    elif fault is not None:
+        with (copy / fault).open("a") as file:
+            file.write("\n")
+    site = copy.parents[1]
+    if is_zipped:
+        site = shutil.make_archive(str(tmp_path / "wheel"), "zip", site)
+    assert output_of(SCANS, site) == ("scans 7" if fault else "compiled_scans 7")
+    assert why_missing(site) == "None"

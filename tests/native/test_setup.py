@@ -23,6 +23,8 @@ def project(tmp_path):
     shutil.copy(ROOT / "setup.py", tmp_path)
     shutil.copy(ROOT / "native/sources.py", tmp_path / "native")
     (tmp_path / "native/extension.pyx").write_text("ANSWER = 42\n")
+    shutil.copy(ROOT / "native/compiled_scans.pyx", tmp_path / "native")
+    (tmp_path / "native/scans.py").write_text("ANSWER = 42\n")
     (tmp_path / "pyproject.toml").write_text(
         '[project]\nname = "roamcheck"\nversion = "1"\n[tool.setuptools]\n'
         'packages = ["roamcheck.native"]\npackage-dir = { "roamcheck.native" = "native" }\n'
@@ -37,12 +39,14 @@ def run(project, code, **variables):
 
 
 def build_wheel(project):
-    """Return the suffixes of the package's files in the wheel."""
+    """Return the names of the compiled modules in the wheel."""
     process = run(project, BUILD_WHEEL)
     assert process.returncode == 0, process.stderr
     (wheel,) = project.glob("dist/*.whl")
     with zipfile.ZipFile(wheel) as archive:
-        return {Path(name).suffix for name in archive.namelist() if name.startswith("roamcheck/")}
+        return {
+            Path(name).name.split(".")[0] for name in archive.namelist() if name.endswith(".so")
+        }
 
 
 def test_zig_is_requested_only_without_a_compiler(project):
@@ -53,15 +57,17 @@ def test_zig_is_requested_only_without_a_compiler(project):
 
 @pytest.mark.slow
 def test_a_build_is_reused_until_its_sources_change(project):
-    assert ".so" in build_wheel(project)
-    (library,) = project.glob("build/extension/*/*.so")
-    compiled_at = library.stat().st_mtime_ns
+    assert build_wheel(project) == {"extension", "compiled_scans"}
+    scans, extension = sorted(project.glob("build/extension/*/*.so"))
+    compiled_at = extension.stat().st_mtime_ns
     (project / "native/added.py").touch()
-    assert ".so" in build_wheel(project)
-    assert library.stat().st_mtime_ns == compiled_at
+    (project / "native/scans.py").write_text("ANSWER = 43\n")
+    assert build_wheel(project) == {"extension", "compiled_scans"}
+    assert extension.stat().st_mtime_ns == compiled_at
+    assert not scans.exists()
 
     (project / "native/extension.pyx").write_text("not Cython at all\n")
-    assert build_wheel(project) & {".py", ".so"} == {".py"}
+    assert build_wheel(project) == {"compiled_scans"}
     process = run(project, BUILD_WHEEL, ROAMCHECK_EXTENSION="required")
     assert process.returncode != 0
     assert "cannot build roamcheck.native.extension" in process.stderr

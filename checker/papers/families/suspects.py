@@ -14,10 +14,19 @@ from dataclasses import dataclass
 from typing import Any
 
 from roamcheck.model.papers.overlay import OverlayView
+from roamcheck.native.scans import direction_masks, known_mask, routing_masks
 from roamcheck.spec.messages import Entry, Message
 from roamcheck.spec.repaired.arrow import REVERSALS, reversed_subscribers
 from roamcheck.spec.repaired.state import JOINER, ArrowBroker
 from roamcheck.spec.state import Broker, Subscriber
+
+
+def has_reversal(messages: Iterable[Message]) -> bool:
+    """Return whether any of the messages may count as an arrow while it is in flight."""
+    for m in messages:  # noqa: SIM110 (a generator would double the time)
+        if type(m) in REVERSALS and reversed_subscribers(m, from_joiner=True):
+            return True
+    return False
 
 
 class Bits(dict[Hashable, int]):
@@ -45,23 +54,11 @@ class ArrowCount:
         self.bits = Bits()
         self.brokers: dict[str, Arrows] = {}
 
-    def known(self, i: ArrowBroker) -> int:
-        bits = self.bits
-        known = 0
-        for s, stamp in i.timestamps:
-            if stamp.t > 0:
-                known |= bits[s]
-        return known
-
-    def by_hop(self, i: ArrowBroker) -> dict[str, int]:
-        bits = self.bits
-        by_hop: dict[str, int] = {}
-        for s, z in i.directions:
-            by_hop[z] = by_hop.get(z, 0) | bits[s]
-        return by_hop
-
     def add(self, i: ArrowBroker) -> Arrows:
-        return self.brokers.setdefault(i.me, Arrows(self.known(i), self.by_hop(i)))
+        known = known_mask(i.timestamps, self.bits)
+        return self.brokers.setdefault(
+            i.me, Arrows(known, direction_masks(i.directions, self.bits))
+        )
 
     def update(self, i: ArrowBroker, old: ArrowBroker) -> Iterable[str]:
         """Record a broker's new state, and return the neighbours whose links need a new check."""
@@ -69,9 +66,9 @@ class ArrowCount:
         known = arrows.known
         by_hop = arrows.by_hop
         if i.timestamps is not old.timestamps:
-            arrows.known = self.known(i)
+            arrows.known = known_mask(i.timestamps, self.bits)
         if i.directions is not old.directions:
-            arrows.by_hop = self.by_hop(i)
+            arrows.by_hop = direction_masks(i.directions, self.bits)
         if known != arrows.known or i.neighbours != old.neighbours or i.greeted != old.greeted:
             return i.neighbours
         if by_hop is arrows.by_hop:
@@ -130,10 +127,7 @@ class RouteComparison:
         read = self.tables.get(i.me)
         if read is not None and read[0] is i.routing:
             return read[1]
-        bits = self.bits
-        by_hop: dict[str, int] = {}
-        for f, z, s in i.routing:
-            by_hop[z] = by_hop.get(z, 0) | bits[f, s]
+        by_hop = routing_masks(i.routing, self.bits)
         self.tables[i.me] = i.routing, by_hop
         return by_hop
 

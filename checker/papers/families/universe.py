@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 from random import Random
+from sys import intern
 
 from roamcheck.model.papers.scenario import FORMAT, Scenario, ScenarioMove, from_data
 from roamcheck.model.papers.scenario.data import (
@@ -57,8 +58,8 @@ WIDE_FILTERS = from_data(
 
 
 def numbered(prefix: str, count: int) -> tuple[str, ...]:
-    """Return names such as b1, b2 and b3."""
-    return tuple(f"{prefix}{number}" for number in range(1, count + 1))
+    """Return names such as b1, b2 and b3, interned because identical names compare fastest."""
+    return tuple(intern(f"{prefix}{number}") for number in range(1, count + 1))
 
 
 def attributes_of(event: str, filters: Collection[str] = ()) -> Attributes:

@@ -154,7 +154,7 @@ CASES: dict[str, Case | Sampling] = {
         9_905_450,
         options=f"{BY_TABLE} --world ideal",
         exit_code=1,
-        max_reduced_states=428_713,
+        max_reduced_states=339_458,
     ),
     "counters": Case(
         "benchmarks/models/babel.py", "", 181_363, options="--nodes 3 --concurrent-moves 2"

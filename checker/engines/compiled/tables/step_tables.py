@@ -13,7 +13,7 @@ action.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from math import ceil
 from typing import NamedTuple
 
@@ -294,6 +294,13 @@ class StepTables(InternedPatches):
         for index in steps:
             self.lookup.put(self.selector_node.items[index], value_id, codes[index - group.first])
         return codes
+
+    def writes(self, patch: int) -> Iterator[tuple[Slot, Value, Value]]:
+        """Yield each slot that a patch overwrites, with its old and its new value."""
+        _, lo, hi, *_ = self.patches[patch]
+        for slot, new in self.change.items[lo:hi]:
+            _, _, old = self.operands[patch]
+            yield slot, self.values[old[slot]], self.values[new]
 
     # ---- misses ----------------------------------------------------------------------------------
 

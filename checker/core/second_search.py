@@ -19,14 +19,22 @@ from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .networks.buildable import BuildableNetwork
+from .networks.system import NetworkSystem
 from .results.assembly import has_claim
 from .results.result import Result
-from .unstated import ASSUMPTIONS, ATOMIC_HANDLERS, LATE_ACCEPTS, TICK, Assumption
+from .unstated import ASSUMPTIONS, ATOMIC_HANDLERS, LATE_ACCEPTS, TICK, TRANSPORT, Assumption
 
 GROWTH = 20  # a second search stops at this many times the size of the first
 # But it may always take this many states, which cost a few seconds.
 LEAST_STATES = 100_000
 LEAST_PROGRAM_STATES = 1_000
+# A search that cannot end can only add a counterexample to the doubt. So it gets `GROWTH` times the
+# states of the first search only within this range, and beyond it twice those states.
+BRIEF_STATES = 3_000, 20_000
+PILED_UP = (
+    "the search for that cannot end, since connections whose end nobody has noticed pile up;"
+    " capacity=2 bounds them"
+)
 
 R = TypeVar("R", bound=Result)
 
@@ -43,6 +51,18 @@ def size_limit(first_size: int, system: BuildableNetwork) -> int:
     """Return how many states or steps a second search may take, given those of the first."""
     least = LEAST_STATES if system.runtime.has_cheap_states else LEAST_PROGRAM_STATES
     return max(least, GROWTH * first_size)
+
+
+def brief_limit(first: Result, trial: Trial, system: NetworkSystem) -> int | None:
+    """Return the states that a second search may take if it surely cannot end, or else None."""
+    if trial.assumption != TRANSPORT or not system.runtime.has_cheap_states:
+        return None
+    from .diagnosis.connections import piles_up_connections  # slow to import
+
+    if not piles_up_connections(TRANSPORT.dropped_from(system)):
+        return None
+    least, most = BRIEF_STATES
+    return max(least, min(GROWTH * first.stats.states, most), 2 * first.stats.states)
 
 
 def with_assumptions_tried(
@@ -139,6 +159,8 @@ def tried(result: R, trial: Trial, search: Callable[[Trial], Result], gate: Gate
 def why_undecided(second: Result, name: str) -> str:
     if second.stats.complete:
         return f"{name} is then undecided ({second[name].reason})"
+    if second.stats.stopped == PILED_UP:
+        return PILED_UP
     return "the search for that grew too large, and was stopped"
 
 

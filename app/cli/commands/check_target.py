@@ -17,6 +17,7 @@ from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.time_limit import TimeLimitReached
 from roamcheck.checker.verdicts.ending import Command
+from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
@@ -163,7 +164,8 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
     is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
     ended_by_exception = result.failure and not is_past_failures
     ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
-    if result.stats.stopped is not None and not (ended_by_exception or ended_by_first):
+    is_explained = ended_by_exception or ended_by_first or result.stats.stopped == ANSWERED_EARLY
+    if result.stats.stopped is not None and not is_explained:
         from roamcheck.checker.core.checkpoints import checkpoint_file
 
         why = result.stats.stop_reason

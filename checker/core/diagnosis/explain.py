@@ -44,11 +44,13 @@ def diagnose(
     max_effort: int = MAX_EFFORT,
     seconds: float = inf,
     keep: Callable[[Diagnosis], None] | None = None,
+    counts_states: bool = True,
 ) -> Diagnosis:
     """Return why the search of `system` has not ended after `searched` states.
 
     Raises OutOfTime after `seconds` of CPU time. `keep` is called with each interim diagnosis, in
-    case the caller cannot wait for the final one.
+    case the caller cannot wait for the final one. Without `counts_states`, only a growing cycle is
+    sought.
     """
     max_effort = min(max_effort, diagnosis_of(system.runtime).max_effort)
     effort = min(max(EFFORT_PER_STATE * searched, MIN_EFFORT), max_effort)
@@ -73,7 +75,7 @@ def diagnose(
             )
         # Skip counting the states if a cycle was found, or if the model has counters. The count
         # would use plain ints, which may grow forever.
-        if cycle is not None or (ledger is not None and ledger.families):
+        if cycle is not None or not counts_states or (ledger is not None and ledger.families):
             return Diagnosis(cycle)
         if keep is not None:
             keep(Diagnosis(runs=runs))

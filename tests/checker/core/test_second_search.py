@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import Network, Node, check
+from roamcheck import ALL, LinkDown, LinkUp, Network, Node, check
 from roamcheck.checker.core import second_search
 from roamcheck.checker.core.check_network import NetworkCheck
 from tests.checker.core import unstated_models as models
@@ -169,6 +169,50 @@ def test_a_second_search_that_grows_is_stopped_and_leaves_the_doubt(monkeypatch)
     result = check(endless())
     assert (result.exit_code, codes(result)) == (3, ["untried-timeout"])
     assert "grew too large" in result.warnings[0]
+
+
+def counted(server):
+    return server.count >= 0
+
+
+def flapping(server=None, **keywords):
+    nodes = {"server": server or models.Sessions(True, 1), "phone": Node()}
+    may = [LinkDown("phone", "server"), LinkUp("phone", "server")]
+    return Network(nodes, may=may, always=[counted], **keywords)
+
+
+class Redialler(Node):
+    def link_down(self, peer):
+        self.open(peer)
+
+
+def redialling():
+    nodes = {"server": models.Sessions(True, 1), "phone": Redialler()}
+    return Network(nodes, disconnects=ALL, always=[counted])
+
+
+@pytest.mark.parametrize("model", [flapping, redialling])
+def test_endless_reconnects_get_a_brief_search_and_keep_the_doubt(monkeypatch, model):
+    monkeypatch.setattr(second_search, "BRIEF_STATES", (100, 100))
+    result = check(model())
+    assert (result.exit_code, codes(result)) == (3, ["transport"])
+    assert second_search.PILED_UP in result.warnings[0]
+
+
+class Forgetful(models.Sessions):
+    def link_up(self, peer):
+        self.count = 1
+
+
+def test_a_brief_search_still_finds_a_counterexample():
+    assert [*check(flapping(Forgetful(True, 1))).warning_traces] == ["counted.transport"]
+
+
+@pytest.mark.parametrize("bound", [{"capacity": 2}, {"at_most": 8}, {"concurrent_moves": 3}])
+def test_bounded_reconnects_get_the_whole_search(monkeypatch, bound):
+    monkeypatch.setattr(second_search, "BRIEF_STATES", (1, 1))
+    result = check(flapping(**bound))
+    assert (result.ok, codes(result)) == (True, [])
 
 
 def test_the_time_limit_covers_the_second_search(monkeypatch):

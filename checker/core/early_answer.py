@@ -1,0 +1,95 @@
+"""End the search of an infinite model once no property is left to decide.
+
+Going on could only find exceptions, and would always run into the limit of states. A model that
+merely keeps growing may be finite, so its search goes on.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from roamcheck.checker.engines.reference import AbandonSearch
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
+from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.model.interface import Model
+
+from .dispatch import Observer
+from .networks.system import NetworkSystem
+from .results.result import Result
+
+if TYPE_CHECKING:
+    from roamcheck.checker.verdicts.diagnosis import Diagnosis
+
+    from .check_network import NetworkCheck
+
+# A search first looks for exceptions in this many states. Most finite models end sooner, and so are
+# never diagnosed.
+LEAST_STATES = 10_000
+LEAST_PROGRAM_STATES = 1_000
+NEAR_LIMIT = 5  # a limit below this many times those states is simply awaited
+
+
+class EarlyAnswer:
+    """Watches the searches of one check."""
+
+    def __init__(self, check: NetworkCheck) -> None:
+        self.check = check
+        is_cheap = check.builder.system.runtime.has_cheap_states
+        self.least_states = LEAST_STATES if is_cheap else LEAST_PROGRAM_STATES
+        self.diagnosis: Diagnosis | None = None  # made once, when it is first needed
+        self.has_stopped = False
+
+    def applies(self) -> bool:
+        """Return whether the check's next search may be ended early."""
+        check = self.check
+        options = check.options
+        return (
+            not options.first  # such a search ends sooner anyway
+            and (options.max_states is None or options.max_states >= NEAR_LIMIT * self.least_states)
+            and options.max_depth is None  # the model is then finite
+            and options.deviations is None
+            and options.checkpoint is None
+            and check.engine.is_local
+            and check.watch is None  # with rounded durations, a path may prove to be impossible
+            and NO_EXCEPTION not in check.builder.system.selected
+        )
+
+    def watching(self, model: Model, observe: Observer | None) -> Observer:
+        """Return a progress callback that calls `observe`, and may raise AbandonSearch."""
+
+        def callback(progress: Progress) -> None:
+            if observe is not None:
+                observe(progress)
+            is_due = progress.states >= self.least_states and self._is_answered(model)
+            if is_due and self._is_infinite():
+                self.has_stopped = True
+                raise AbandonSearch
+
+        return callback
+
+    def explained(self, result: Result) -> Result:
+        """Return `result` with the reason why its search was ended."""
+        stats = replace(result.stats, stopped=ANSWERED_EARLY, diagnosis=self.diagnosis)
+        return replace(result, stats=stats)
+
+    def _is_answered(self, model: Model) -> bool:
+        """Return whether something has failed, and every property has its trace."""
+        # A path through a model with another layout of the state may not replay.
+        paths = [each for each in self.check.recorder.found if each.model.layout is model.layout]
+        has_failed = self.check.earlier is not None or not all(each.is_witness for each in paths)
+        return has_failed and {p.name for p in model.properties} <= {each.name for each in paths}
+
+    def _is_infinite(self) -> bool:
+        system = self.check.builder.system
+        if not isinstance(system, NetworkSystem):
+            return False
+        if self.diagnosis is None:
+            from .diagnosis.explain import MIN_EFFORT, diagnose  # slow to import
+
+            # Exceptions are excluded by a constraint, which would spoil the proof. A cycle that is
+            # found without it raises nothing, and so is in both models.
+            system = replace(system, excluded_failures=())
+            self.diagnosis = diagnose(system, self.least_states, MIN_EFFORT, counts_states=False)
+        return self.diagnosis.kind == "infinite"

@@ -9,6 +9,7 @@ import roamcheck
 from roamcheck import ModelError, Timer, UsageError, check, load, pubsub, variant
 from roamcheck.checker.engines import reference
 from roamcheck.checker.engines.compiled import engine
+from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.spec.algorithms.clients import ClientReaction
 from roamcheck.spec.messages import Sub, describe
 from support import commands
@@ -319,3 +320,12 @@ def test_a_command_that_cannot_fire_timers_refuses_them(tmp_path, command):
 def test_a_pubsub_model_refuses_timers(use):
     with pytest.raises(UsageError, match="cannot fire the timers"):
         use(expiring)
+
+
+def test_a_random_run_tries_only_the_timers_that_run():
+    def timers_tried(model):
+        graph = LazyGraph(model)
+        assert any(step.action == "expire" for step in model.steps)
+        return [n for n in graph.actions(graph.initial()) if model.steps[n].action == "expire"]
+
+    assert load(ROAM, protocol=resending()).builder().with_model(timers_tried) == []

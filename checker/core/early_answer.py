@@ -15,14 +15,13 @@ from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 
+from .check import Check
 from .dispatch import Observer
 from .networks.system import NetworkSystem
 from .results.result import Result
 
 if TYPE_CHECKING:
     from roamcheck.checker.verdicts.diagnosis import Diagnosis
-
-    from .check_network import NetworkCheck
 
 # A search first looks for exceptions in this many states. Most finite models end sooner, and so are
 # never diagnosed.
@@ -34,7 +33,7 @@ NEAR_LIMIT = 5  # a limit below this many times those states is simply awaited
 class EarlyAnswer:
     """Watches the searches of one check."""
 
-    def __init__(self, check: NetworkCheck) -> None:
+    def __init__(self, check: Check) -> None:
         self.check = check
         is_cheap = check.builder.system.runtime.has_cheap_states
         self.least_states = LEAST_STATES if is_cheap else LEAST_PROGRAM_STATES
@@ -42,7 +41,7 @@ class EarlyAnswer:
         self.has_stopped = False
 
     def applies(self) -> bool:
-        """Return whether the check's next search may be ended early."""
+        """Return whether the check's options allow a search to end early."""
         check = self.check
         options = check.options
         return (
@@ -52,17 +51,19 @@ class EarlyAnswer:
             and options.deviations is None
             and options.checkpoint is None
             and check.engine.is_local
-            and check.watch is None  # with rounded durations, a path may prove to be impossible
             and NO_EXCEPTION not in check.builder.system.selected
         )
 
-    def watching(self, model: Model, observe: Observer | None) -> Observer:
-        """Return a progress callback that calls `observe`, and may raise AbandonSearch."""
+    def watching(self, model: Model, observe: Observer | None, has_raised: bool) -> Observer:
+        """Return a progress callback that calls `observe`, and may raise AbandonSearch.
+
+        `has_raised` says that an earlier search of the check has found an exception.
+        """
 
         def callback(progress: Progress) -> None:
             if observe is not None:
                 observe(progress)
-            is_due = progress.states >= self.least_states and self._is_answered(model)
+            is_due = progress.states >= self.least_states and self._is_answered(model, has_raised)
             if is_due and self._is_infinite():
                 self.has_stopped = True
                 raise AbandonSearch
@@ -74,11 +75,11 @@ class EarlyAnswer:
         stats = replace(result.stats, stopped=ANSWERED_EARLY, diagnosis=self.diagnosis)
         return replace(result, stats=stats)
 
-    def _is_answered(self, model: Model) -> bool:
+    def _is_answered(self, model: Model, has_raised: bool) -> bool:
         """Return whether something has failed, and every property has its trace."""
         # A path through a model with another layout of the state may not replay.
         paths = [each for each in self.check.recorder.found if each.model.layout is model.layout]
-        has_failed = self.check.earlier is not None or not all(each.is_witness for each in paths)
+        has_failed = has_raised or not all(each.is_witness for each in paths)
         return has_failed and {p.name for p in model.properties} <= {each.name for each in paths}
 
     def _is_infinite(self) -> bool:

@@ -131,6 +131,7 @@ def tested_frames(error: BaseException) -> list[traceback.FrameSummary]:
 def is_shown(path: Path) -> bool:
     return not (
         PACKAGE_FOLDER in path.parents
+        or path == Path("native", "scans.py")  # compiled frames name the file as the build saw it
         or str(path).startswith("<")
         or path.parent == ASYNCIO_FOLDER
         or path.parent.name == "importlib"

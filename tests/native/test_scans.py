@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from roamcheck import native
 from roamcheck.checker.papers.families.suspects import Bits
+from roamcheck.checker.verdicts.failures import user_frames
 from roamcheck.native import scans
 from roamcheck.spec.messages import Entry, Timestamp
 
@@ -109,3 +110,10 @@ def test_gained_misses_no_new_or_repeated_row(table, old):
 
 def test_gained_leaves_out_the_rows_around_a_change():
     assert scans.gained((1, 9, 4, 5, 8), (1, 2, 3, 4, 5)) == [9, 8]
+
+
+def test_an_error_in_a_scan_is_blamed_on_its_caller():
+    with pytest.raises(TypeError) as raised:
+        scans.value_of((("s1", 1),), 5, None)
+    (line,) = user_frames(raised.value)
+    assert "test_scans.py" in line

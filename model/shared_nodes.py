@@ -20,7 +20,7 @@ MAX_DEPTH = 3  # of nested tuples and frozensets; deeper ones must be the same o
 def with_shared_nodes(network: Network) -> Network:
     """Return the network with one object for all indistinguishable initial nodes of one name."""
     states = network.initial_nodes()
-    if len(states) != len(network.nodes):  # validation refuses the other entries
+    if len(states) != len([*network.nodes]):  # validation refuses the other entries
         return network
     keys = {id(node): _node_key(node) for node in network.distinct_nodes()}
     shared: dict[Hashable, Any] = {}
@@ -55,7 +55,7 @@ def _node_key(node: Any) -> Hashable:
 
 def _part_key(value: Any, depth: int) -> Hashable:
     """Return a key for a field or an argument. A value that may be mutable equals only itself."""
-    kind = type(value)
+    kind: Any = type(value)
     if kind in PLAIN:
         return kind, value
     if depth and (kind is tuple or kind is frozenset):

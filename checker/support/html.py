@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import re
 from collections.abc import Iterable, Sequence
 
 from roamcheck.nodes.masking import masked
@@ -17,6 +18,14 @@ NO_MATH = "tex2jax_ignore mathjax_ignore"
 def escape(text: str) -> str:
     """Return text for HTML or SVG, with no markup or secret, and visible control characters."""
     return html.escape(escape_controls(masked(text), keep="\n\t"))
+
+
+def prose(text: str) -> str:
+    """Return a sentence as `escape` does, but with each `quoted` part set as code.
+
+    A user's value needs `escape` instead, since its backticks are data.
+    """
+    return re.sub(r"(?<!`)`([^`\n]+)`(?!`)", r'<code class="inline">\1</code>', escape(text))
 
 
 def html_table(

@@ -4,6 +4,11 @@ A small AST interpreter allows only node names, fields, indexing, comparisons, `
 `in` and `len`, so a condition cannot run code:
 
     len(s.got) > 1 and "news" in b1.kept
+
+A part of a condition may have no value in one state, and a value in another: a list grows, or a
+handler adds a field. So such a part counts as false, and is reported as a mistake only if it has a
+value in none of the states that were tried. `and` and `or` evaluate all their operands, so that no
+mistake hides behind another operand.
 """
 
 from __future__ import annotations
@@ -12,12 +17,13 @@ import ast
 import operator
 import re
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum
 from types import ModuleType
 from typing import Any
 
+from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.values.identity import attributes
 
@@ -35,16 +41,20 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
 }
 SEQUENCES = (tuple, str, list, deque, bytes, bytearray)
 SIZED = (*SEQUENCES, frozenset, set, dict)
+SETS = (frozenset, set)
+ABSENT = object()  # the value of a part that reads what the current state lacks
 MAX_LENGTH = 500  # characters
 STRING_LITERAL = r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
+
+Part = ast.expr | tuple[ast.expr, ast.expr]  # an expression, or the two sides of a comparison
 
 
 class ConditionError(UsageError):
     """An invalid condition, with a one-line reason."""
 
 
-class MissingValue(ConditionError):
-    """Raised if a condition reads a key, item or object that is missing in the current state."""
+class OutOfRange(ConditionError):
+    """Raised for an index beyond the end of a tuple or string."""
 
 
 def readable_fields(record: object) -> dict[str, object]:
@@ -88,96 +98,187 @@ def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
     return tree
 
 
-def parse(text: str, nodes: Mapping[str, object]) -> Callable[[Mapping[str, object]], bool]:
-    """Compile a condition into a predicate over the nodes by name.
+def parse(
+    text: str, nodes: Mapping[str, object], nearby: Iterable[Mapping[str, object]] = ()
+) -> Condition:
+    """Compile a condition, and try it on `nodes` to detect mistakes. Raises ConditionError.
 
-    It is evaluated once on `nodes` to detect mistakes. Raises ConditionError.
+    `nearby` has the nodes of other states. They are tried as long as a part seems mistaken.
     """
     if len(text) > MAX_LENGTH:
         raise ConditionError(f"the condition has {len(text)} characters; the limit is {MAX_LENGTH}")
     if not text.strip():
         raise ConditionError(f"write a condition, such as {example_condition(nodes)}")
     try:
-        tree = parse_expression(text.strip(), nodes)
+        condition = Condition(parse_expression(text.strip(), nodes))
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
-    is_true(tree, nodes)  # raises for an unknown node or field
+    condition(nodes)
+    others = iter(nearby)
+    while mistake := condition.first_mistake(condition.errors):
+        other = next(others, None)
+        if other is None:
+            raise mistake
+        condition(other)
+    return condition
 
-    def holds(current_nodes: Mapping[str, object]) -> bool:
+
+class Condition:
+    """A predicate over the nodes by name, which remembers the parts that made no sense."""
+
+    def __init__(self, tree: ast.expr) -> None:
+        self.tree = tree
+        self.has_guards = any(isinstance(part, ast.BoolOp) for part in ast.walk(tree))
+        self.errors: dict[Part, ConditionError] = {}  # the parts that could not be evaluated
+        self.mismatches: dict[Part, ConditionError] = {}  # `==` or `!=` of unrelated types
+        self.valid: set[Part] = set()  # the parts that made sense in some state
+
+    def __call__(self, nodes: Mapping[str, object]) -> bool:
+        return is_true(self.value(self.tree, nodes))
+
+    def first_mistake(self, found: Mapping[Part, ConditionError]) -> ConditionError | None:
+        return next((error for part, error in found.items() if part not in self.valid), None)
+
+    def raise_any_mistake(self) -> None:
+        """Raise ConditionError if a part made sense in none of the states tried so far."""
+        if mistake := self.first_mistake(self.errors | self.mismatches):
+            raise mistake
+
+    def value(self, tree: ast.expr, nodes: Mapping[str, object]) -> Any:
+        """Return the value of a part, or ABSENT. Raises ConditionError if no state can have one."""
+        match tree:
+            case ast.Constant(result) if isinstance(result, str | bytes | int | float | None):
+                return result
+            case ast.UnaryOp(ast.USub(), ast.Constant(int(number) | float(number))):
+                return -number
+            case ast.Name(name) if name in nodes:
+                return nodes[name]
+            case ast.Name(name):
+                raise ConditionError(f"unknown node {name!r}; choose from {', '.join(nodes)}")
+            case ast.UnaryOp(ast.Not(), operand):
+                return not is_true(self.value(operand, nodes))
+            case ast.BoolOp(junction, parts):
+                truths = [is_true(self.value(part, nodes)) for part in parts]
+                return all(truths) if isinstance(junction, ast.And) else any(truths)
+            case ast.Tuple(parts) | ast.List(parts):
+                return self.apply(tree, lambda *items: items, parts, nodes)
+            case ast.Set(parts):
+                return self.apply(tree, lambda *items: as_set(items), parts, nodes)
+            case ast.Call(ast.Name("set"), [], []):
+                return frozenset()
+            case ast.Call(ast.Name("len"), [operand], []):
+                return self.apply(tree, length, [operand], nodes)
+            case ast.Attribute(operand, name):
+                return self.apply(tree, lambda record: get_field(record, name), [operand], nodes)
+            case ast.Subscript(operand, index):
+                return self.apply(tree, get_item, [operand, index], nodes)
+            case ast.Compare(first, comparisons, others):
+                if any(type(each) not in COMPARISONS for each in comparisons):
+                    raise ConditionError("'is' is not supported; use == or !=")
+                # A chain, such as `1 < n < 3`, compares each operand with the next.
+                links = zip([first, *others], comparisons, others, strict=False)
+                truths = [self.compare(*link, nodes) for link in links]
+                return all(truths)
+        raise ConditionError(
+            f"{ast.unparse(tree)!r} is not supported; use only names, fields, comparisons, and, or,"
+            f" not, in and len; the nodes are {', '.join(nodes)}"
+        )
+
+    def apply(
+        self,
+        tree: ast.expr,
+        operation: Callable[..., object],
+        operands: Iterable[ast.expr],
+        nodes: Mapping[str, object],
+    ) -> object:
+        """Return the result of the operation that `tree` denotes, or ABSENT. Record any error."""
+        values = [self.value(operand, nodes) for operand in operands]
+        if any(value is ABSENT for value in values):
+            return ABSENT
         try:
-            return is_true(tree, current_nodes)
-        except ConditionError:  # a field has another type or length in this state
+            result = operation(*values)
+        except ConditionError as error:
+            # Another operand may test the length, as in `len(s.got) > 7 and s.got[7] == 1`.
+            if not (self.has_guards and isinstance(error, OutOfRange)):
+                self.errors.setdefault(tree, error)
+            return ABSENT
+        if result is not ABSENT:
+            self.valid.add(tree)
+        return result
+
+    def compare(
+        self, first: ast.expr, comparison: ast.cmpop, second: ast.expr, nodes: Mapping[str, object]
+    ) -> bool:
+        """Return the truth of one comparison. Record any error."""
+        left, right = (as_tuples(self.value(each, nodes)) for each in (first, second))
+        if left is ABSENT or right is ABSENT:
             return False
-
-    return holds
-
-
-def is_true(tree: ast.expr, nodes: Mapping[str, object]) -> bool:
-    """Return the truth of an expression; false if it reads a value that the state lacks."""
-    try:
-        return bool(evaluate(tree, nodes))
-    except MissingValue:
-        return False
-
-
-def evaluate(tree: ast.expr, nodes: Mapping[str, object]) -> Any:
-    """Return the value of an expression. Raises ConditionError."""
-    match tree:
-        case ast.Constant(result) if isinstance(result, str | bytes | int | float | None):
-            return result
-        case ast.Name(name) if name in nodes:
-            return nodes[name]
-        case ast.Name(name):
-            raise ConditionError(f"unknown node {name!r}; choose from {', '.join(nodes)}")
-        case ast.Tuple(items) | ast.List(items):
-            return tuple(evaluate(item, nodes) for item in items)
-        case ast.Attribute(operand, name):
-            return get_field(evaluate(operand, nodes), name)
-        case ast.Subscript(operand, index):
-            return get_item(evaluate(operand, nodes), evaluate(index, nodes))
-        case ast.UnaryOp(ast.Not(), operand):
-            return not is_true(operand, nodes)
-        case ast.UnaryOp(ast.USub(), ast.Constant(int(number))):
-            return -number
-        case ast.BoolOp(ast.And(), parts):
-            return all(is_true(part, nodes) for part in parts)
-        case ast.BoolOp(ast.Or(), parts):
-            return any(is_true(part, nodes) for part in parts)
-        case ast.Compare(first, comparisons, others):
-            return evaluate_comparison(first, comparisons, others, nodes)
-        case ast.Call(ast.Name("len"), [operand], []):
-            result = evaluate(operand, nodes)
-            if not isinstance(result, SIZED):
-                raise ConditionError(f"len() needs a container or string, got {result!r}")
-            return len(result)
-    raise ConditionError(
-        f"{ast.unparse(tree)!r} is not supported; use only names, fields, comparisons, and, or,"
-        f" not, in and len; the nodes are {', '.join(nodes)}"
-    )
-
-
-def evaluate_comparison(
-    first: ast.expr,
-    comparisons: list[ast.cmpop],
-    others: list[ast.expr],
-    nodes: Mapping[str, object],
-) -> bool:
-    """Evaluate a possibly chained comparison, such as `1 < n < 3`."""
-    left = evaluate(first, nodes)
-    for comparison, other in zip(comparisons, others, strict=True):
-        right = evaluate(other, nodes)
-        if type(comparison) not in COMPARISONS:
-            raise ConditionError("`is` is not supported; use == or !=")
+        link = first, second
         try:
-            if not COMPARISONS[type(comparison)](as_tuples(left), as_tuples(right)):
-                return False
+            # A list that the user has typed stands for a set, if it is compared with one.
+            if not isinstance(comparison, ast.In | ast.NotIn):
+                if isinstance(left, SETS) and isinstance(second, ast.List | ast.Tuple):
+                    right = frozenset(right)
+                if isinstance(right, SETS) and isinstance(first, ast.List | ast.Tuple):
+                    left = frozenset(left)
+            result = bool(COMPARISONS[type(comparison)](left, right))
         except (TypeError, ValueError, RecursionError):
-            raise ConditionError(f"cannot compare {left!r} with {right!r}") from None
-        left = right
-    return True
+            if left is not None and right is not None and link not in self.errors:
+                self.errors[link] = ConditionError(
+                    f"cannot compare {brief(left)} with {brief(right)}"
+                )
+            return False
+        if left is None or right is None:  # a field that is not set says nothing about its type
+            return result
+        if not isinstance(comparison, ast.Eq | ast.NotEq) or can_be_equal(left, right):
+            self.valid.add(link)
+        elif link not in self.mismatches:
+            self.mismatches[link] = ConditionError(
+                f"{ast.unparse(first)} never equals {ast.unparse(second)}: one is"
+                f" {kind_of(left)}, and the other {kind_of(right)}"
+            )
+        return result
 
 
-def as_tuples(value: object) -> object:
+def is_true(value: object) -> bool:
+    return value is not ABSENT and bool(value)
+
+
+def brief(value: object) -> str:
+    return truncate(repr(value), 80)
+
+
+def can_be_equal(left: Any, right: Any) -> bool:
+    """Return whether values of these two types can be equal, unlike a string and a number."""
+    if isinstance(left, type(right)) or isinstance(right, type(left)):
+        return True
+    return left.__eq__(right) is not NotImplemented or right.__eq__(left) is not NotImplemented
+
+
+def kind_of(value: object) -> str:
+    if isinstance(value, Enum):
+        return "an enum (compare its .name)"
+    if isinstance(value, SETS):
+        return "a set"
+    return "a list or tuple" if type(value) is tuple else f"of type {type(value).__name__}"
+
+
+def length(value: object) -> object:
+    if value is None:
+        return ABSENT
+    if not isinstance(value, SIZED):
+        raise ConditionError(f"len() needs a container or string, got {brief(value)}")
+    return len(value)
+
+
+def as_set(items: Iterable[object]) -> frozenset[object]:
+    try:
+        return frozenset(map(as_tuples, items))
+    except TypeError as error:
+        raise ConditionError(f"cannot make a set: {error}") from None
+
+
+def as_tuples(value: object) -> Any:
     """Convert lists to tuples, so that either kind of literal matches either kind of sequence."""
     if isinstance(value, list | deque) or type(value) is tuple:
         return tuple(map(as_tuples, value))
@@ -185,9 +286,9 @@ def as_tuples(value: object) -> object:
 
 
 def get_field(record: object, name: str) -> object:
-    """Return `record.name`. Raises MissingValue for None, ConditionError for an unknown field."""
+    """Return `record.name`, or ABSENT for None. Raises ConditionError for an unknown field."""
     if record is None:
-        raise MissingValue(name)
+        return ABSENT
     known = readable_fields(record)
     if name not in known:
         hint = f"choose from {', '.join(known)}" if known else "the value has no fields"
@@ -196,24 +297,19 @@ def get_field(record: object, name: str) -> object:
 
 
 def get_item(sequence: object, index: object) -> object:
-    """Return `sequence[index]`.
-
-    Raises MissingValue if the item is absent but may exist in another state, and ConditionError if
-    the condition is mistaken.
-    """
+    """Return `sequence[index]`, or ABSENT. Raises ConditionError if the types do not fit."""
     if isinstance(sequence, dict):
         with suppress(TypeError):  # an unhashable key
             if index in sequence:  # indexing a defaultdict would add the key
                 return dict.__getitem__(sequence, index)
     if isinstance(sequence, dict | None):
-        raise MissingValue(index)
+        return ABSENT
     if not isinstance(sequence, SEQUENCES) or not isinstance(index, int):
-        raise ConditionError(
-            f"expected a dict, or a sequence with an integer index, got {sequence!r}[{index!r}]"
-        )
-    if not -len(sequence) <= index < len(sequence):
-        # A bad index into a tuple or string counts as a mistake in the condition. A mutable
-        # sequence may be longer in another state.
-        error = ConditionError if isinstance(sequence, tuple | str) else MissingValue
-        raise error(f"index {index} is out of range for {len(sequence)} items")
-    return sequence[index]
+        got = f"{brief(sequence)}[{brief(index)}]"
+        raise ConditionError(f"expected a dict, or a sequence with an integer index, got {got}")
+    if -len(sequence) <= index < len(sequence):
+        return sequence[index]
+    # A tuple is often a record of fixed length, whereas a list is expected to grow.
+    if isinstance(sequence, tuple | str):
+        raise OutOfRange(f"index {index} is out of range for {len(sequence)} items")
+    return ABSENT

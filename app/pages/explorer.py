@@ -12,15 +12,15 @@ the exact durations rule out.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
 from hashlib import sha256
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 from threading import Lock
-from typing import Any
+from typing import Any, cast
 from urllib.parse import urlencode
 
 from roamcheck.checker.core.results.assembly import failure_of
@@ -28,21 +28,21 @@ from roamcheck.checker.core.results.rebuilt import indices_in, path_in, position
 from roamcheck.checker.core.results.replay import (
     Execution,
     build_trace,
-    why_disabled,
     with_violation,
 )
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import T
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.counterexamples.traces.execution import execute_step
-from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep, live_node, with_times
 from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming, extended
+from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.engines import auto
-from roamcheck.checker.executions.lazy_graph import LazyGraph
+from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph
 from roamcheck.checker.executions.outlook import Lookahead, Prospect
 from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
@@ -54,22 +54,25 @@ from roamcheck.model.interface import (
     State,
     Step,
     StepContext,
-    StepKind,
+    fire,
 )
 from roamcheck.nodes.errors import HandlerError, RebuildModel, ReplayMismatch, UsageError
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from . import page
+from .choices import Label, disabled_steps, distinct_labels, step_name
 from .condition import example_condition, parse
 from .export import view_of
-from .view import Row, TraceView
+from .view import TraceView
 
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
 MAX_SEARCH_STATES = 200_000  # the limit of the search for a state that meets a condition
-MAX_NEXT_STEPS = 40
+MAX_NEARBY_STATES = 5_000  # the states in which to look for a field before calling it unknown
+MAX_UNDECIDED_LOOKAHEADS = 40  # per page; each has used up its whole budget
 MAX_TICKS_PER_CLICK = 1_000
 MAX_RESTORED_NODES = 4_096
+FAILING = (Prospect.MIGHT_FAIL, Prospect.CAN_FAIL, Prospect.MUST_FAIL)
 
 
 def file_digests(files: Iterable[str]) -> dict[str, str]:
@@ -119,6 +122,18 @@ def with_time(trace: Trace, step: TraceStep) -> TraceStep:
     return replace(step, time=timed.time, elapsed=elapsed, real_states=timed.real_states)
 
 
+def with_detail(view: TraceView, sentence: str) -> TraceView:
+    separator = "\n" if "\n" in view.detail else " "  # several lines may be a table
+    return replace(view, detail=f"{view.detail}{separator}{sentence}".strip())
+
+
+def own_assets() -> str:
+    """Return the style and the script that the explorer adds to the page of a trace."""
+    style = (page.ASSETS / "explorer.css").read_text(encoding="utf-8")
+    script = (page.ASSETS / "explorer.js").read_text(encoding="utf-8")
+    return f"<style>{style}</style><script>{script}</script>"
+
+
 class Explorer:
     """Renders the explorer's pages for one model.
 
@@ -140,8 +155,11 @@ class Explorer:
         self.builder = result.system.builder()
         self.root = f"/{token}/"
         self.lock = Lock()  # requests arrive on several threads
+        # The names of the properties, in the order in which the terminal prefers to report them.
+        self.ranked = sorted(result.properties, key=result.relevance)
         # A witness shows that a goal is reachable, so it is not a counterexample.
-        self.traces = {name: t for name, t in result.traces.items() if not t.is_witness}
+        traces = {name: result[name].trace for name in self.ranked}
+        self.traces = {name: t for name, t in traces.items() if t and not t.is_witness}
         # Maps a step's (action, arguments) to its id in URLs. Ids survive a rebuild of the model.
         self.step_ids: dict[Hashable, int] = {}
         # Maps each id in a URL back to its step.
@@ -169,11 +187,14 @@ class Explorer:
         self.graph = LazyGraph(self.model)
         # The budget counts transitions, and each state tries every step of the model.
         max_states = max(200, LOOKAHEAD_BUDGET // max(1, len(self.model.steps)))
+        ranks = {name: rank for rank, name in enumerate(self.ranked)}
         self.lookaheads = {
             prop.name: Lookahead(self.model, prop, max_states, self.graph)
-            for prop in self.model.properties
+            for prop in sorted(model.properties, key=lambda each: ranks.get(each.name, len(ranks)))
             if prop.kind in SUPPORTED_KINDS and prop.predicates
         }
+        # A `leads_to` property depends on the path, so it has no look-ahead, but can be judged.
+        self.responses = [p.name for p in model.properties if p.kind is PropertyKind.LEADS_TO]
 
     def respond(
         self, render: Callable[[Execution, str], T], address: Execution, selected: str
@@ -215,53 +236,74 @@ class Explorer:
 
     # ---- the page of a state ---------------------------------------------------------------------
 
-    def page(self, path: Execution, selected: str, error: str = "") -> str:
+    def page(self, path: Execution, selected: str, condition: str = "", error: str = "") -> str:
         """Return the page that shows the execution `path` and the steps enabled after it.
 
-        `error` is a message to show below the search box.
+        After a search that led nowhere, `condition` stays in the search box, above the `error`.
         """
-        selectable = [*self.counterexamples, *self.lookaheads]
-        if selected not in selectable:
-            selected = selectable[0] if selectable else ""
+        selected = self.tracked(selected)
         trace = self.trace(path, selected)
         states = trace.vectors
-        state = trace.vectors[-1]
+        violated = self.first_violations(states)
         impossible: list[str] = []
-        successors = [*self.successor_steps(trace, impossible.append)][:MAX_NEXT_STEPS]
-        first_visit = states.index(state)
+        successors = [*self.successor_steps(trace, impossible.append)]
+        first_visit = states.index(states[-1])
         # The execution has closed a cycle if its last state also occurred earlier. That does not
         # hold in a widened model, whose equal states may differ in exact time.
         is_cycle = trace.violation is None and first_visit < trace.length and not trace.is_widened
         view = view_of(replace(trace, loop_start=first_visit) if is_cycle else trace, successors)
-        # No later step undoes the violation of a safety property.
-        has_failed = (
-            selected in self.first_violations(states)
-            and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
-        )
-        # Mark each next step with whether the selected property can still be violated after it.
-        marks = [
-            Prospect.MUST_FAIL if s.error or has_failed else self.outlook_label(s.after, selected)
-            for s in successors
-        ]
+        marks = [*self.marks(successors, selected, selected in violated)]
         if trace.is_widened:  # the look-ahead ignores whether exact durations allow a failure
             marks = [Prospect.MIGHT_FAIL if m is Prospect.CAN_FAIL else m for m in marks]
         if trace.violation is None:
             # Count waiting only once: keep the single clock tick, and skip the longer wait.
             single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
-            view = self.with_progress_headline(view, trace, selected, single_marks)
-            view = self.with_earlier_violation(view, states)
-        if is_cycle:
-            detail = f"This is the same state as after step {first_visit}."
-            sentence = f"After {len(path.steps)} steps, the execution has completed a cycle."
+            position = f"After {plural(trace.length, 'step')}" if trace.length else "At the start"
+            sentence = f"{position}, no {'promised ' if violated else ''}property is violated."
+            detail = self.enabled_sentence(trace, selected, single_marks, selected in violated)
+            if is_cycle:  # which may violate a liveness property, if it is fair
+                sentence = f"{position}, the execution has completed a cycle."
+                detail = f"This is the same state as after step {first_visit}. {detail}"
             view = replace(view, sentence=sentence, detail=detail, is_failure=False)
-        choices = zip(successors, view.next_rows, marks, strict=True)
+        view = self.with_verdicts(view, trace, selected, violated)
+        labels = distinct_labels(successors, view.next_rows)
+        choices = zip(successors, labels, marks, strict=True)
+        disabled = [*map(escape, impossible), *disabled_steps(self.model, states[-1])]
         return page.render_page(
             view,
-            side=self.render_sidebar(path, selected, error, states),
-            end=self.render_next_steps(path, state, selected, choices, impossible),
-            navigation=self.render_navigation(path, selected),
+            side=self.render_search(path, selected, states[-1], condition, error)
+            + self.render_properties(path, selected, violated),
+            end=self.render_next_steps(path, selected, choices, disabled) + own_assets(),
+            navigation=self.render_navigation(path, selected, trace),
             notice=edit_notice(self.digests),
         )
+
+    def tracked(self, selected: str) -> str:
+        """Return `selected` if it names a property, or else the one that the terminal reports."""
+        names = [*self.counterexamples, *self.lookaheads]
+        if selected in names:
+            return selected
+        return next(filter(self.is_promised, names), names[0] if names else "")
+
+    def is_promised(self, name: str) -> bool:
+        system = self.builder.system
+        return system.is_required(name) or name in system.selected
+
+    def label(self, name: str) -> str:
+        """Return a property's name as the terminal shows it, with any "(not promised)"."""
+        system = self.builder.system
+        return system.label(name) if not self.is_promised(name) else display_name(name, system)
+
+    def headline_candidates(self, selected: str, violated: Collection[str]) -> list[str]:
+        """Return the properties that the headline may report, the most important first.
+
+        `violated` has those that the execution has violated so far. A property that the protocol
+        does not promise is reported only if it is selected, and no promised one has failed.
+        """
+        names = dict.fromkeys([selected, *self.counterexamples, *self.lookaheads, *self.responses])
+        if any(map(self.is_promised, violated)):
+            return [*filter(self.is_promised, names)]
+        return [name for name in names if name == selected or self.is_promised(name)]
 
     def trace(self, path: Execution, preferred: str = "") -> Trace:
         """Return the trace of `path`, marked with a property that it violates, if any.
@@ -274,7 +316,10 @@ class Explorer:
         trace = build_trace(self.builder.system, self.model, path, engine="explore")
         if any(step.error for step in trace.steps[:-1]):
             raise UsageError("no step can follow an exception")
-        names = [NO_EXCEPTION, preferred, *self.counterexamples, *self.lookaheads]
+        violated = self.first_violations(trace.vectors)
+        names = [NO_EXCEPTION, *self.headline_candidates(preferred, violated)]
+        if self.counterexamples.get(preferred) == path:  # the user has asked for this very failure
+            names.insert(1, preferred)
         # `with_violation` raises ReplayMismatch if the trace does not violate the property.
         for name in dict.fromkeys(names):
             # The path is a counterexample that the check found: reuse its cycle and violation.
@@ -283,7 +328,7 @@ class Explorer:
                 loop = known.loop_start and position_in(self.model, known, known.loop_start)
                 with suppress(ReplayMismatch):
                     return with_violation(trace, name, loop, known.violation)
-            if name in (NO_EXCEPTION, *self.lookaheads):
+            if name in (NO_EXCEPTION, *self.lookaheads, *self.responses):
                 with suppress(ReplayMismatch):
                     # Check the path as a finite trace: no cycle, and no particular violation.
                     return with_violation(trace, name, None, None)
@@ -297,9 +342,9 @@ class Explorer:
         If the exact durations rule a step out, call `on_impossible` with the reason instead.
         """
         state = trace.vectors[-1]
-        indices = [] if trace.error else self.graph.enabled(self.graph.node_of(state))
+        indices = [] if trace.error else self.enabled(state)
         numbers = count(trace.length + 2)  # a heading takes the row after the last step
-        # Network partitions are numerous, so put them last, where MAX_NEXT_STEPS cuts the list.
+        # Network partitions are numerous, so put them last.
         for index in sorted(indices, key=lambda i: self.model.steps[i].action == "partition"):
             # The step number 0 is a placeholder, which is replaced below.
             step = execute_step(self.builder.system.presenter, self.model, 0, index, state)
@@ -311,16 +356,17 @@ class Explorer:
                     try:
                         yield replace(with_time(trace, option), number=next(numbers))
                     except ImpossibleTiming as impossible:
-                        on_impossible(f"{option.step}: {impossible.conflict}")
+                        name = step_name(self.model, option.step)
+                        on_impossible(f"{name}: {impossible.conflict}")
 
     def longer_wait(self, tick: TraceStep) -> Iterator[TraceStep]:
         """Yield a step that repeats the clock tick `tick` until the set of enabled steps changes.
 
         Its `count` is the number of ticks. Yield nothing for a single tick, or for any other step.
         """
-        enabled = self.graph.enabled(self.graph.node_of(tick.before))
+        enabled = self.enabled(tick.before)
         while is_tick(tick.step) and tick.count < MAX_TICKS_PER_CLICK:
-            if tick.error or self.graph.enabled(self.graph.node_of(tick.after)) != enabled:
+            if tick.error or self.enabled(tick.after) != enabled:
                 break
             # Only the resulting state is used, so the step number 0 is a placeholder.
             later = execute_step(tick.presenter, self.model, 0, tick.index, tick.after)
@@ -334,6 +380,9 @@ class Explorer:
             )
         if tick.count > 1:
             yield tick
+
+    def enabled(self, state: State) -> list[int]:
+        return self.graph.enabled(self.graph.node_of(state))
 
     def nodes(self, state: State) -> dict[str, Any]:
         """Return the node objects by name, for conditions to read."""
@@ -352,103 +401,121 @@ class Explorer:
             return Prospect.UNKNOWN if outlook.violation_distance is None else Prospect.CAN_FAIL
         return Prospect.of(outlook)
 
-    def with_progress_headline(
-        self, view: TraceView, trace: Trace, selected: str, marks: list[Prospect]
-    ) -> TraceView:
-        """Return `view` with the headline for an execution that has violated nothing so far.
+    def marks(
+        self, steps: Iterable[TraceStep], selected: str, is_violated: bool
+    ) -> Iterator[Prospect]:
+        """Yield, for each next step, whether the property `selected` can be violated after it."""
+        # No later step undoes the violation of a safety property.
+        has_failed = is_violated and self.lookaheads[selected].property.kind not in LIVENESS_KINDS
+        undecided = 0
+        for step in steps:
+            if step.error or has_failed:
+                yield Prospect.MUST_FAIL
+            elif undecided >= MAX_UNDECIDED_LOOKAHEADS:
+                yield Prospect.UNKNOWN
+            else:
+                mark = self.outlook_label(step.after, selected)
+                undecided += mark is Prospect.UNKNOWN
+                yield mark
 
-        `marks` says, for each enabled step, whether the property `selected` can fail after it.
-        """
-        steps = trace.length
-        failing = Prospect.MIGHT_FAIL, Prospect.CAN_FAIL, Prospect.MUST_FAIL
-        risky = sum(mark in failing for mark in marks)
-        position = "At the start" if not steps else f"After {steps} step{'s' * (steps > 1)}"
-        enabled = f"{len(marks)} {'step is' if len(marks) == 1 else 'steps are'} enabled"
+    def enabled_sentence(
+        self, trace: Trace, selected: str, marks: list[Prospect], is_violated: bool
+    ) -> str:
+        """Return a sentence that counts the enabled steps, each of which has one of `marks`."""
         if not marks:
-            detail = "No step is enabled."
-        elif risky:
-            can = "might" if trace.is_widened else "can"
-            detail = f"{enabled}; after {risky} of them “{selected}” {can} still be violated."
-        else:
-            detail = f"{enabled}."
-        return replace(
-            view, sentence=f"{position}, no property is violated.", detail=detail, is_failure=False
-        )
+            return "No step is enabled."
+        enabled = f"{plural(len(marks), 'step')} {'is' if len(marks) == 1 else 'are'} enabled"
+        risky = sum(mark in FAILING for mark in marks)
+        if is_violated or not risky:
+            return f"{enabled}."
+        at_least = "at least " if Prospect.UNKNOWN in marks else ""
+        which = "it" if len(marks) == 1 else f"{at_least}{risky} of them"
+        can = "might" if trace.is_widened else "can"
+        return f"{enabled}; after {which} “{self.label(selected)}” {can} be violated."
+
+    def with_verdicts(
+        self, view: TraceView, trace: Trace, selected: str, violated: Mapping[str, int]
+    ) -> TraceView:
+        """Return `view` with the violations that the trace itself does not report.
+
+        `violated` has the first step that violates each property. An earlier violation becomes the
+        headline if the last state has none.
+        """
+        reported = trace.property
+        if trace.violation is None:
+            candidates = self.headline_candidates(selected, violated)
+            reported = next((name for name in candidates if name in violated), None)
+            if reported is not None:
+                sentence = self.earlier_violation_sentence(reported, violated[reported])
+                view = replace(view, sentence=sentence, is_failure=True)
+        elif reported and not self.is_promised(reported):
+            view = with_detail(view, f"The protocol does not promise “{reported}”.")
+        others = ", ".join(self.label(name) for name in violated if name != reported)
+        if others:
+            view = with_detail(view, f"{'Also violated' if reported else 'Violated'}: {others}.")
+        return view
+
+    def earlier_violation_sentence(self, name: str, step: int) -> str:
+        culprit = f"Step {step}" if step else "The initial state"
+        # Only an invariant is judged in every state, and so is known to hold again.
+        if self.lookaheads[name].property.kind is PropertyKind.EVERY_STATE:
+            return f"{culprit} violated “{self.label(name)}”; the current state does not."
+        return f"{culprit} violated “{self.label(name)}”."
 
     def render_next_steps(
         self,
         path: Execution,
-        state: State,
         selected: str,
-        choices: Iterable[tuple[TraceStep, Row, Prospect]],
-        impossible: Iterable[str],
+        choices: Iterable[tuple[TraceStep, Label, Prospect]],
+        disabled: Sequence[str],
     ) -> str:
         """Return HTML with a link for each enabled step, and the list of disabled ones.
 
-        `state` is the last state of `path`. Each of `choices` is an enabled step, its row in the
-        chart, and a mark such as "safe" or "must fail" for the selected property. `impossible`
-        describes the steps that the exact durations rule out.
+        Each of `choices` is an enabled step, its label, and a mark such as "safe" or "must fail"
+        for the selected property. The lines of `disabled` are already HTML.
         """
         lines = []
-        for step, row, mark in choices:
+        for step, label, mark in choices:
             # `count` exceeds 1 for a wait of several clock ticks.
             steps_taken = path.steps + (step.index,) * step.count
             href = escape(self.address(Execution(steps_taken, path.initial), selected))
             css_class = {Prospect.MUST_FAIL: "bad", Prospect.SAFE: "safe"}.get(mark, "")
-            label = escape(row.brief)
-            badge = f' <i class="{css_class}">{mark}</i>'
-            lines.append(
-                f'<li><a href="{href}"><b>+</b><span><em>{label}</em>{badge}</span></a></li>'
-            )
+            outcome = f" <small>{escape(label.outcome)}</small>" if label.outcome else ""
+            text = f'<em>{escape(label.text)}{outcome}</em> <i class="{css_class}">{mark}</i>'
+            if mark is not Prospect.UNKNOWN:
+                subject = NO_EXCEPTION if step.error else selected
+                text += f" <small>for {escape(display_name(subject, self.builder.system))}</small>"
+            lines.append(f'<li><a href="{href}"><b>+</b><span>{text}</span></a></li>')
         heading = "Enabled steps" if lines else "No step is enabled"
-        reasons = (*impossible, *self.disabled_steps(state))
-        disabled = "".join(f"<li>{escape(line)}</li>" for line in reasons)
-        summary = "<summary>Disabled steps</summary>"
-        details = f'<details class="disabled">{summary}<ul>{disabled}</ul></details>'
         steps = f'<p class="next">{heading}</p><ol class="coming">{"".join(lines)}</ol>'
-        return steps + (details if disabled else "")
+        if not disabled:
+            return steps
+        items = "".join(f"<li>{line}</li>" for line in disabled)
+        summary = "<summary>Disabled steps</summary>"
+        return f'{steps}<details class="disabled">{summary}<ul>{items}</ul></details>'
 
-    def disabled_steps(self, state: State) -> Iterator[str]:
-        """Yield a line for each disabled move, clock tick or delivery, naming the unmet condition.
-
-        A move is an action of the environment, such as a link failure. A delivery is listed only if
-        its queue holds a message.
-        """
-        slots = LinkSlots.of(self.model)
-        occupied = slots.queues(state)
-        for step in self.model.steps:
-            arguments = dict(step.arguments)
-            if arguments.keys() & {"way", "which"}:  # another branch of a step already seen
-                continue
-            is_pending = (
-                step.action in ("deliver", "deliver ended")
-                and slots.source_queue(step, state) in occupied
-            )
-            is_move = is_tick(step) or step.kind in (StepKind.ENVIRONMENT, StepKind.MAY)
-            if (is_move or is_pending) and (guard := why_disabled(self.model, step, state)):
-                yield f"{step}: unmet guard: {guard}"
-
-    def render_sidebar(
-        self, path: Execution, selected: str, error: str, states: list[State]
+    def render_search(
+        self, path: Execution, selected: str, state: State, condition: str, error: str
     ) -> str:
-        """Return HTML with the counterexample links, the search box and the property table.
-
-        `states` are those along `path`. `error` is shown below the search box.
-        """
-        shortcuts = [self.link(target, name, name) for name, target in self.counterexamples.items()]
+        """Return HTML with the counterexample links and the search box. `path` ends in `state`."""
+        shortcuts = " · ".join(
+            self.link(target, name, self.label(name))
+            for name, target in self.counterexamples.items()
+        )
         # The form resubmits the current execution, so that the search starts from its end.
         hidden_inputs = "".join(
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
             for name, value in self.query(path, selected).items()
         )
-        example = escape(example_condition(self.nodes(states[-1])))
+        example = escape(example_condition(self.nodes(state)))
+        box = f'name="where" value="{escape(condition)}" placeholder="{example}" autocomplete="off"'
         form = (
-            f'<form action="{self.root}find">{hidden_inputs}<label>Go to the next state where'
-            f' <input name="where" placeholder="{example}" autocomplete="off"></label></form>'
+            f'<form action="{self.root}find">{hidden_inputs}'
+            f"<label>Go to the next state where <input {box}></label></form>"
         )
-        error_html = f'<p class="bad">{escape(error)}</p>' if error else ""
-        links = f"<p>Go to the counterexample for {' · '.join(shortcuts)}</p>" if shortcuts else ""
-        return f"{links}{form}{error_html}{self.render_properties(path, states)}"
+        error_html = f'<p class="bad" role="alert" id="error">{escape(error)}</p>' if error else ""
+        links = f"<p>Go to the counterexample for {shortcuts}</p>" if shortcuts else ""
+        return f"{links}{form}{error_html}"
 
     def first_violations(self, states: list[State]) -> dict[str, int]:
         """Return, for each property violated so far, the first step that violates it.
@@ -463,34 +530,51 @@ class Explorer:
                 first_steps[name] = number
         return first_steps
 
-    def with_earlier_violation(self, view: TraceView, states: list[State]) -> TraceView:
-        """Return the view with a headline for a violation in an earlier state, if there is one."""
-        violated = self.first_violations(states)
-        if not violated:
-            return view
-        name = min(violated, key=lambda name: violated[name])
-        sentence = f"Step {violated[name]} violated “{name}”; the current state does not."
-        return replace(view, sentence=sentence, is_failure=True)
-
-    def render_properties(self, path: Execution, states: list[State]) -> str:
+    def render_properties(self, path: Execution, selected: str, violated: Mapping[str, int]) -> str:
         """Return an HTML table that says which properties the execution has violated so far."""
         rows = []
-        violated = self.first_violations(states)
         for name in self.lookaheads:
             bad = "bad" if name in violated else ""
             verdict = f"violated in step {violated[name]}" if name in violated else "holds so far"
-            rows.append(f'<tr><td>{self.link(path, name, name)}<td class="{bad}">{verdict}')
+            row = '<tr aria-current="true">' if name == selected else "<tr>"
+            link = self.link(path, name, self.label(name))
+            rows.append(f'{row}<td>{link}<td class="{bad}">{verdict}')
         for other in self.model.properties:
             if other.name not in self.lookaheads:
-                rows.append(f"<tr><td>{escape(other.name)}<td>not tracked here; use check")
-        table = f"<summary>Properties</summary><table>{''.join(rows)}</table>"
+                rows.append(
+                    f"<tr><td>{escape(self.label(other.name))}<td>not tracked here; use check"
+                )
+        title = "Properties"
+        if selected in self.lookaheads:
+            title += f" (steps are marked for {escape(self.label(selected))})"
+        table = f"<summary>{title}</summary><table>{''.join(rows)}</table>"
         return f'<details class="so-far">{table}</details>'
 
-    def render_navigation(self, path: Execution, selected: str) -> str:
+    def without_last_choice(self, path: Execution, trace: Trace) -> Execution:
+        """Return `path` without its last step, or without the whole wait in which it ends.
+
+        A wait is what `longer_wait` offers: ticks from states in which the same steps are enabled.
+        """
+        steps = [self.model.steps[index] for index in path.steps]
+        length = len(steps) - 1
+        if trace.error is None and is_tick(steps[-1]):
+            states = [self.model.initial_states[path.initial]]
+            for step in steps[:-1]:
+                states.append(cast(State, fire(self.model, step, states[-1])))
+            enabled = self.enabled(states[-1])
+            while (
+                length
+                and is_tick(steps[length - 1])
+                and self.enabled(states[length - 1]) == enabled
+            ):
+                length -= 1
+        return Execution(path.steps[:length], path.initial)
+
+    def render_navigation(self, path: Execution, selected: str, trace: Trace) -> str:
         """Return the links to undo a step, restart, save the trace and switch initial states."""
         links = []
         if path.steps:
-            before = Execution(path.steps[:-1], path.initial)
+            before = self.without_last_choice(path, trace)
             links.append(self.link(before, selected, "undo the last step"))
             links.append(self.link(Execution((), path.initial), selected, "restart"))
             links.append(self.link(path, selected, "save as a trace", "trace"))
@@ -498,9 +582,20 @@ class Explorer:
         if initial_count > 1:
             other = Execution((), (path.initial + 1) % initial_count)
             links.append(self.link(other, selected, f"next of {initial_count} initial states"))
-        return " · ".join(links)
+        return f'<span id="navigation">{" · ".join(links)}</span>' if links else ""
 
     # ---- searching for a state -------------------------------------------------------------------
+
+    def nearby_states(self, state: State) -> Iterator[State]:
+        """Yield the first MAX_NEARBY_STATES states reachable from `state`, breadth first."""
+        queue = [self.graph.node_of(state)]
+        seen = set(queue)
+        for node in islice(queue, MAX_NEARBY_STATES):  # the queue grows during the loop
+            yield self.graph.state(node)
+            with suppress(HandlerRaised):
+                targets = dict.fromkeys(target for _, target in self.graph.choices(node))
+                queue += [target for target in targets if target not in seen]
+                seen.update(targets)
 
     def find(self, path: Execution, condition: str) -> Execution | str:
         """Return `path` extended to the nearest state that satisfies `condition`.
@@ -508,7 +603,7 @@ class Explorer:
         If no such path is found, return a sentence that says why. Raises ConditionError.
         """
         state = self.trace(path).vectors[-1]
-        holds = parse(condition, self.nodes(state))
+        holds = parse(condition, self.nodes(state), map(self.nodes, self.nearby_states(state)))
 
         def check(values: State) -> Violation | None:
             return Violation(condition) if holds(self.nodes(values)) else None
@@ -534,6 +629,7 @@ class Explorer:
                     " Another path may be possible."
                 )
             return found
+        holds.raise_any_mistake()
         if failure is not None:
             return f"The search for {condition} stopped at an exception: {failure.violation}"
         if explored.complete and self.builder.system.learned.clock_readers:

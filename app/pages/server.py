@@ -114,10 +114,12 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
             try:
                 result = explorer.find(path, where)
             except ConditionError as error:
-                return explorer.page(path, selected, str(error))
+                return explorer.page(path, selected, where, str(error))
             # A string says why no state was found. Otherwise, redirect to the state found.
             if isinstance(result, str):
-                return explorer.page(path, selected, result)
+                return explorer.page(path, selected, where, result)
+            if result == path:
+                return explorer.page(path, selected, where, f"This state already satisfies {where}")
             return bottle.HTTPResponse(
                 status=303, headers=HEADERS, Location=explorer.address(result, selected)
             )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,13 +13,14 @@ from typing import Any
 import pytest
 from test_pages import hostile_page
 
-from roamcheck import check, load, replay
+from roamcheck import Inject, Network, check, load, replay
 from roamcheck.app.pages import export, page
 from roamcheck.app.pages.server import serve
 from roamcheck.app.pages.sweeps import page as sweep_page
 from roamcheck.checker.support.storage.writing import write_file
 from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
+from support.networks import Lamp
 from support.outside import find_program
 
 pytestmark = pytest.mark.needs("chromium")
@@ -165,14 +167,56 @@ def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:
     assert "<script>alert(1)</script>" in tab.locator("#more h2").inner_text()
 
 
+@contextmanager
+def serving(result: Any) -> Iterator[str]:
+    server, address = serve(result, 0)
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    with server:
+        try:
+            yield address
+        finally:
+            server.shutdown()
+
+
 @pytest.fixture
 def served() -> Iterator[str]:
-    result = check(load("child-above-parent", world="ideal"), properties="delivered")
-    server, address = serve(result, 0)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    yield address
-    server.shutdown()
-    server.server_close()
+    with serving(check(load("child-above-parent", world="ideal"), properties="delivered")) as url:
+        yield url
+
+
+IS_UNCOVERED = """(element) => {
+  const { right, top, bottom } = element.getBoundingClientRect();
+  const isOnTop = (y) => element.contains(document.elementFromPoint(right - 9, y));
+  return [top + 3, bottom - 3].every(isOnTop);
+}"""
+
+
+@pytest.mark.parametrize("size", [{"width": 1280, "height": 720}, {"width": 390, "height": 844}])
+def test_explorer_keeps_the_choices_in_view_and_in_focus(tab: Any, size: Any) -> None:
+    moves = [[Inject("a", n) for n in range(15)], Inject("a", "on")]
+    tab.set_viewport_size(size)
+    with serving(check(Network({"a": Lamp()}, moves=moves))) as url:
+        tab.goto(url)
+        for _ in range(14):
+            with tab.expect_navigation():
+                tab.keyboard.press("Enter")
+        assert "After 14 steps" in tab.locator("h1").inner_text()
+        assert [a.evaluate(IS_UNCOVERED) for a in tab.locator(".coming a").all()] == [True, True]
+        assert size["width"] < 900 or tab.locator("h1").evaluate(IS_UNCOVERED)
+        tab.keyboard.press("ArrowDown")
+        with tab.expect_navigation():
+            tab.keyboard.press("Enter")
+        assert "15. a receives input on" in tab.locator("#now").text_content()
+
+
+def test_search_box_keeps_its_text_and_the_focus_after_an_error(tab: Any, served: str) -> None:
+    condition = 's1.received and s1.gott == "<b>"'
+    tab.goto(served)
+    tab.locator("input[name=where]").fill(condition)
+    with tab.expect_navigation():
+        tab.keyboard.press("Enter")
+    assert "unknown field 'gott'" in tab.locator("#error").inner_text()
+    assert tab.locator("input:focus").input_value() == condition
 
 
 @pytest.mark.slow

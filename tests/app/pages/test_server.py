@@ -15,7 +15,7 @@ import pytest
 from roamcheck import Inject, Network, check, load
 from roamcheck.app.pages.explorer import Explorer, file_digests
 from roamcheck.app.pages.server import serve
-from roamcheck.checker.core.results.replay import Execution, why_disabled
+from roamcheck.checker.core.results.replay import Execution
 from support.networks import Lamp, Worker
 
 
@@ -118,15 +118,6 @@ def test_explorer_urls_stay_valid_when_the_model_is_recompiled_for_more_choices(
 def test_explorer_search_reaches_states_that_require_recompiling_the_model():
     with serving() as (_, root, get):
         assert "After 6 steps" in get(get(f"{root}find?where=a.n%3D%3D8"))
-
-
-def test_explorer_lists_a_disabled_step_with_its_unmet_guard():
-    result = check(Network({"a": Lamp()}, moves=[[Inject("a", "on"), Inject("a", "off")]]))
-    model = result.model
-    step = next(step for step in model.steps if str(step) == "tell(a, off)")
-    guard = why_disabled(model, step, model.initial_states[0])
-    page = unescape(Explorer(result, "t").page(Execution(), ""))
-    assert f"<li>tell(a, off): unmet guard: {guard}</li>" in page
 
 
 @pytest.mark.parametrize("edited", ["model.py", "explored_settings.py"])

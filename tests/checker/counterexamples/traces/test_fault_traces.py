@@ -127,7 +127,7 @@ def test_explorer_offers_to_wait_until_the_next_event():
     assert (short.time, long.time) == (1, 3)
     waited = Execution((long.index,) * 3)
     assert f"run={explorer.query(waited, '')['run']}&" in explorer.page(Execution(), "")
-    assert "tick(1.0): unmet guard: timeout(a) is not overdue" in explorer.page(waited, "")
+    assert "time passes: only if timeout(a) is not overdue" in explorer.page(waited, "")
 
 
 @pytest.mark.parametrize("seed", sample([0, 1, 2, 4, 7], rows=1, seed=4))

@@ -1,0 +1,27 @@
+"use strict";
+// Keeps the explorer's choices in view and in focus, since every step loads a new page.
+
+history.scrollRestoration = "manual"; // also after the browser's "back"
+
+addEventListener("DOMContentLoaded", () => {
+  const choices = [...document.querySelectorAll(".coming a")], box = document.querySelector("input[name=where]");
+  const lastStep = [...document.querySelectorAll("ol button")].at(-1);
+  for (const choice of choices) choice.title = choice.querySelector("em").textContent; // a row may clip its label
+
+  // Show as many choices as fit below the last step, or on a phone from the first one on.
+  for (const each of [document.querySelector(".coming"), lastStep, choices[0]]) each?.scrollIntoView({ block: "nearest" });
+  if (document.getElementById("error")) {
+    box.focus();
+    box.setSelectionRange(box.value.length, box.value.length);
+  } else {
+    (choices[0] ?? document.querySelector("#navigation a"))?.focus({ preventScroll: true });
+  }
+
+  document.querySelector(".coming").addEventListener("keydown", (event) => {
+    const offset = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+    if (!offset || event.ctrlKey || event.metaKey || event.altKey) return;
+    event.preventDefault();
+    event.stopPropagation(); // page.js would select another step of the trace
+    choices[choices.indexOf(event.target) + offset]?.focus();
+  });
+});

@@ -9,11 +9,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from roamcheck.checker.engines.reference import AbandonSearch
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
+from roamcheck.nodes.errors import AbandonSearch
 
 from .check import Check
 from .dispatch import Observer

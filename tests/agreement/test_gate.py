@@ -127,7 +127,7 @@ class Row(NamedTuple):
         return self._replace(options=self.options | options, code=code)
 
     def words(self, verb):
-        names = {"examples": "seeds"} if verb == "sweep" else {}
+        names = {"examples": "seeds"}
         flags = (
             f"--{names.get(name, name).replace('_', '-')}={value}"
             for name, value in self.options.items()

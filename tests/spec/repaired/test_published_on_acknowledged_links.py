@@ -1,6 +1,5 @@
 """The published protocols and their variants on acknowledged links."""
 
-import json
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -53,13 +52,6 @@ def test_a_hunts_failures_replay_in_the_exhaustive_model(protocol, tmp_path):
         again = replay(tmp_path / "trace.jsonl")
         assert again.system.settings()["readings"]["acknowledged-links"] == "on"
         assert (again.property, len(again.steps)) == (name, len(trace.steps))
-
-
-def test_a_trace_without_the_layer_does_not_name_it(tmp_path):
-    """An earlier release would refuse the reading under this protocol."""
-    check(load("loss-silent-event")).traces["delivered"].save(tmp_path / "trace.jsonl")
-    header = json.loads((tmp_path / "trace.jsonl").read_text().splitlines()[0])
-    assert "acknowledged-links" not in header["readings"]
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ LAYOUT = """
 & { font: 14px/1.45 system-ui, sans-serif }
 header { display: block; margin: 0; padding: 0 }
 .headline { font-size: 20px; font-weight: 700 }
-.deviations button { color: inherit; cursor: default }
+.deviations button, .clues button { color: inherit; cursor: default }
 svg { max-width: none }
 """
 
@@ -25,10 +25,11 @@ svg { max-width: none }
 def trace_html(trace: Trace) -> str:
     view = view_of(trace)
     # The headline is a <p>, since an <h1> would appear in the notebook's table of contents.
+    headline = page.sentence_markup(view, view.sentence or view.title)
     colour = "bad" if view.is_failure else ""
     header = (
         f'<header><p class="over">{escape(view.title)}</p>'
-        f'<p class="headline {colour}">{escape(view.sentence or view.title)}</p>'
+        f'<p class="headline {colour}">{headline}</p>'
         f"{page.deviation_list(view)}{page.detail_markup(view)}"
         f"{page.settings_markup(view.setting, '')}</header>"
     )

@@ -14,7 +14,7 @@ data.steps.forEach((step, n) => { // the data holds only what each step changed
   step.tables = { ...(n && data.steps[n - 1].tables), ...step.state };
 });
 
-let current = data.opensAt ?? last; // the selected row; consecutive ticks share one, so data.numbers has its step number
+let current = data.opensAt; // the selected row; consecutive ticks share one, so data.numbers has its step number
 let selection = null; // the name of a node, or the number of a message
 let subscriber = data.subscriber; // whose next hops are drawn
 
@@ -208,11 +208,12 @@ function describeStep() {
     if (m.ended === current && m.fate !== "arrived") items.push(`${button(m)} from ${esc(m.from)} to ${esc(m.to)} <span class="bad">${esc(m.fate)}</span>`);
     if (m.sent === current && !m.isUnsent) items.push(`${esc(m.from)} sends ${button(m)} to ${esc(m.to)}`);
   }
+  const remarks = step.remarks.map((markup) => `<p class="remark"><b>Clue:</b> ${markup}</p>`).join(""); // escaped by page.py
   const lines = step.codeKeys.length ? `<details class="lines"><summary>${esc(step.lines)}</summary><pre>${step.codeKeys.map(codeLine).join("\n")}</pre></details>` : "";
   const held = (m) => (step.net.connections.length && isBlocked(step.net, m.from, m.to) ? ' <span class="bad">is held by the partition</span>' : "");
   const pending = inFlight().map((m) => `<li>${esc(m.from)} → ${esc(m.to)}: ${button(m)}${held(m)}</li>`).join("");
   $("in-flight").innerHTML = pending && `<h2>In flight</h2><ul>${pending}</ul>`;
-  $("now").innerHTML = `<h2>${current && data.numbers[current] !== data.numbers[current - 1] ? `${data.numbers[current]}. ` : ""}${esc(step.headline)}</h2><ul>${items.map((i) => `<li>${i}</li>`).join("")}</ul>${lines}`;
+  $("now").innerHTML = `<h2>${current && data.numbers[current] !== data.numbers[current - 1] ? `${data.numbers[current]}. ` : ""}${esc(step.headline)}</h2><ul>${items.map((i) => `<li>${i}</li>`).join("")}</ul>${remarks}${lines}`;
 }
 
 function describeSource([place, effects, number, first, lines]) { // the user's line that has acted, among its neighbours

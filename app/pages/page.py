@@ -11,12 +11,13 @@ import base64
 import html
 import json
 import re
+from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
 from importlib.resources import files
 
-from roamcheck.checker.support.html import escape
-from roamcheck.checker.support.text import escape_controls
+from roamcheck.checker.support.html import escape, prose
+from roamcheck.checker.support.text import escape_controls, plural, truncate
 from roamcheck.nodes.masking import masked, masked_data
 
 from .chart import MARKERS, MAX_ARROWS, Chart, fit_chart
@@ -24,6 +25,7 @@ from .view import Arrow, Topology, TraceView, folded_view
 
 ASSETS = files(__package__)
 MAX_SETTING = 400  # characters (about four lines); longer settings start collapsed
+MAX_LOSSES = 4  # listed above the chart
 CONNECTION_LEGEND = (
     "A bar beside a lifeline is a connection, with its number in this trace; it is dashed from"
     " when the connection ends until the node notices. "
@@ -87,26 +89,33 @@ def end_markup(view: TraceView) -> str:
     return f'<p class="end {"bad" if view.is_failure else ""}">{escape(view.end)}</p>'
 
 
+def sentence_markup(view: TraceView, text: str) -> str:
+    """Return a sentence about the trace as HTML, with `names` set as code."""
+    return escape(text) if view.has_literal_backticks else prose(text)
+
+
 def detail_markup(view: TraceView, shows_clues: bool = True) -> str:
     # A message of several lines may be a table, whose columns must stay aligned.
     tag = "pre" if "\n" in view.detail else "p"
-    return f"<{tag}>{escape(view.detail)}</{tag}>{clue_markup(view, shows_clues)}"
+    return f"<{tag}>{sentence_markup(view, view.detail)}</{tag}>{clue_markup(view, shows_clues)}"
 
 
 def clue_markup(view: TraceView, is_open: bool) -> str:
     """Return the clues as HTML. Collapsed, they take one line, which shows the first clue."""
     if not view.clues:
         return ""
+    numbers = view.step_numbers
     items = []
     for clue in view.clues:
-        items.append(f"<dt>{clue.label}</dt><dd>{escape(clue.text)}")
+        link = f'<button data-step="{bisect_left(numbers, clue.step)}">{clue.label}</button>'
+        items.append(f"<dt>{link}</dt><dd>{sentence_markup(view, clue.text)}")
         for place, source, remark in clue.lines:
             items.append(
                 f"<div><code>{escape(place)}: {escape(source)}</code> {escape(remark)}</div>"
             )
         items.append("</dd>")
     first = view.clues[0]
-    preview = f"<span> · {first.label}: {escape(first.text)}</span>"
+    preview = f"<span> · {first.label}: {sentence_markup(view, first.text)}</span>"
     summary = f"<summary><b>Clues ({len(view.clues)})</b>{preview}</summary>"
     tag = '<details class="clues" open>' if is_open else '<details class="clues">'
     return f"{tag}{summary}<dl>{''.join(items)}</dl></details>"
@@ -129,6 +138,7 @@ def render_page(
     """
     lifelines = len(view.lifelines)
     last = view.last
+    headline = view.sentence or view.title
     chart = fit_chart(view)
     narrow = max(60, min(100, 348 // max(1, lifelines)))  # pixels between lifelines on a phone
     # CSS variables, with which the stylesheet aligns the page with the chart.
@@ -138,7 +148,8 @@ def render_page(
     sizes += f";--ahead:{len(view.next_rows)};--number:{number_width(view)}px"
     parts = {
         "TITLE": escape(view.title),
-        "SENTENCE": escape(view.sentence or view.title),
+        "TAB": escape(headline if view.has_literal_backticks else headline.replace("`", "")),
+        "SENTENCE": sentence_markup(view, headline),
         # Open clues would push the selected step below the first screen.
         "DETAIL": detail_markup(view, shows_clues=False),
         "SETTING": settings_markup(view.setting, navigation),
@@ -173,9 +184,9 @@ def settings_markup(setting: str, navigation: str) -> str:
     Long settings start collapsed, so that they do not push the chart off the screen.
     """
     if len(setting) <= MAX_SETTING:
-        return f'<p class="over">{"<br>".join(filter(None, (escape(setting), navigation)))}</p>'
+        return f'<p class="over">{"<br>".join(filter(None, (prose(setting), navigation)))}</p>'
     return (
-        f'<details><summary>Settings and assumptions</summary><p class="over">{escape(setting)}</p>'
+        f'<details><summary>Settings and assumptions</summary><p class="over">{prose(setting)}</p>'
         f'</details><p class="over">{navigation}</p>'
     )
 
@@ -192,23 +203,32 @@ def with_folded_chart(chart: Chart) -> str:
 
 
 def deviation_list(view: TraceView) -> str:
-    """Return an HTML list of what went wrong in the run, each item linked to its steps."""
-    if not view.deviations_title:
+    """Return an HTML list of what went wrong in the run, each item linked to its steps.
+
+    If the run's deviations are not known, list its lost messages.
+    """
+    title, passages = view.deviations_title, view.deviations
+    if not title and view.losses:
+        title = f"this run loses {plural(len(view.losses), 'message')} on working links"
+        title += ", among them:" if len(view.losses) > MAX_LOSSES else ":"
+        # A loss with a remark matters to the violation, so it must not be cut off.
+        ranked = sorted(view.losses, key=lambda loss: not view.rows[loss.rows[0]].remarks)
+        passages = tuple(sorted(ranked[:MAX_LOSSES], key=lambda loss: loss.rows[0]))
+    if not title:
         return ""
     numbers = view.step_numbers
     items = ""
-    for each in view.deviations:
+    for each in passages:
         links = (f'<button data-step="{row}">step {numbers[row]}</button>' for row in each.rows)
-        items += f"<li>{escape(each.text)} ({', '.join(links)})</li>"
-    title = escape(view.deviations_title.capitalize())
-    return f'<div class="deviations"><p>{title}</p><ul>{items}</ul></div>'
+        items += f"<li>{sentence_markup(view, each.text)} ({', '.join(links)})</li>"
+    return f'<div class="deviations"><p>{escape(title.capitalize())}</p><ul>{items}</ul></div>'
 
 
 def legend(view: TraceView) -> str:
     """Return the explanation of the marks that occur in the chart."""
     text = ""
     if view.marks_clue:
-        text += "◆ The step of the first clue. "
+        text += "◆ A clue points to this step. "
     elif view.marked_row is not None:
         text += "◆ After this step the violation is unavoidable. "
     if view.subject:
@@ -253,10 +273,13 @@ def step_items(view: TraceView, can_unfold: bool = True) -> Iterator[str]:
     folds = {row: fold for fold in view.folds for row in fold.rows}
     deviating = {row for each in view.deviations for row in each.rows}
     for index, (number, row) in enumerate(zip(view.step_numbers, view.rows, strict=True)):
-        meaning = "first clue" if view.marks_clue else "critical step"
+        meaning = "clue" if view.marks_clue else "critical step"
         mark = f" <i>◆ {meaning}</i>" if index == view.marked_row else ""
         if index in deviating:
             mark = f' <i class="deviation">{"◆ " if mark else ""}deviation</i>'
+        if row.drops:
+            diamond = "◆ " if index == view.marked_row else ""
+            mark = f' <i class="bad">{diamond}✕ {escape(truncate(row.drops, 20))} is dropped</i>'
         markup = (
             f"<b>{number if row.steps else ''}</b><span><em>{escape(row.brief)}</em>{mark}</span>"
         )
@@ -295,6 +318,7 @@ def script_data(view: TraceView) -> dict[str, object]:
             {
                 "headline": row.headline,
                 "changes": row.changes,
+                "remarks": [sentence_markup(view, text) for text in row.remarks],
                 "codeKeys": row.code_keys,
                 "lines": row.code_summary,
                 "sources": [*map(astuple, row.sources)],
@@ -312,14 +336,20 @@ def script_data(view: TraceView) -> dict[str, object]:
         "numbers": view.step_numbers,
         "code": view.code,
         "loop": view.loop,
-        # Open the page at the highlighted row, since the mistake may lie far from the end.
-        "opensAt": view.marked_row if view.folds or view.marks_clue else None,
+        "opensAt": opening_row(view),
         "order": view.order,
         "subscribers": view.subscribers,
         "kind": view.kinds,
         "subscriber": view.selected_subscriber,
         "messages": [*map(message_data, view.arrows)],
     }
+
+
+def opening_row(view: TraceView) -> int:
+    """Return the row that is selected at first. The mistake may lie far from the end."""
+    if view.marked_row is not None and (view.folds or view.marks_clue):
+        return view.marked_row
+    return view.losses[0].rows[0] if view.losses else view.last
 
 
 def changed_items(old: Mapping[str, object], new: Mapping[str, object]) -> dict[str, object]:

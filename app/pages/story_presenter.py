@@ -6,8 +6,10 @@ clients, and the headline explains a wrong or missing delivery.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
+from roamcheck.checker.counterexamples.clues.fates import Fate
 from roamcheck.checker.counterexamples.clues.values import contains
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
@@ -16,7 +18,7 @@ from roamcheck.model.interface import State
 from roamcheck.pubsub import story
 from roamcheck.pubsub.wording import is_relayed
 
-from .builder import Captions, NodePlacement, half_open_ends
+from .builder import Captions, NodePlacement, half_open_ends, notes_text
 from .network_presenter import NetworkPagePresenter
 from .pubsub_presenter import build_arrow, tree_order
 from .view import Arrow, Row, Topology, TraceView
@@ -28,24 +30,25 @@ class StoryPagePresenter(NetworkPagePresenter):
         with trace.system.imports():
             self.wrong = story.misdelivery(trace)
 
-    def captions(self, messages: list[TrackedMessage]) -> Captions:
-        captions = super().captions(messages)
-        if self.wrong is not None:
-            notes = "".join(f" Note: {note}." for note in self.trace.notes)
-            detail = self.wrong.detail + notes
-            captions = captions._replace(sentence=self.wrong.sentence, detail=detail)
-        detail = f"{captions.detail} {story.moves_paragraph(self.trace)}"
-        return captions._replace(detail=detail.strip())
+    def captions(self) -> Captions:
+        captions = super().captions()
+        detail = self.wrong.detail + notes_text(self.trace) if self.wrong else captions.detail
+        return captions._replace(detail=f"{detail} {story.moves_paragraph(self.trace)}".strip())
+
+    def missing_event_fates(self) -> Sequence[Fate]:
+        return self.wrong.fates if self.wrong else ()
 
     def node_layout(self) -> NodePlacement:
         world = story.world_of(self.trace.vectors[0])
         brokers = tree_order(dict(world.parents))
         kinds = dict.fromkeys(brokers, "broker") | {c.name: "subscriber" for c in world.clients}
+        # A broker that a client attaches to is involved, even if it takes no step.
+        targets = {step.arguments.get("to") for step in self.trace.steps}
         return NodePlacement(
             kinds=kinds,
             diagram_order=tuple(brokers),
             lifeline_order=tuple(kinds),
-            in_violation=self.violation_values.keys() & kinds.keys(),
+            in_violation=kinds.keys() & {*self.violation_values, *targets},
         )
 
     def row(self, step: TraceStep) -> Row:

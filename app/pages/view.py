@@ -49,6 +49,8 @@ class Row:
     time: str = ""  # elapsed after the step, in timed mode
     is_tick: bool = False
     sources: tuple[Excerpt, ...] = ()
+    remarks: tuple[str, ...] = ()  # the step's clues, and what it does to a missing event
+    drops: str = ""  # the missing event, if the step drops a copy of it
 
 
 INITIAL_ROW = Row("Initial state", "Initial state", steps=0)
@@ -127,7 +129,10 @@ class TraceView:
     next_rows: tuple[Row, ...] = ()  # steps that may come next
     deviations_title: str = ""
     deviations: tuple[Passage, ...] = ()
+    losses: tuple[Passage, ...] = ()  # the steps in which a working link loses a message
     folds: tuple[Passage, ...] = ()  # the runs of steps that a reader can skip
+    # Whether a user's value has a backtick. A sentence may quote it, so none is then set as code.
+    has_literal_backticks: bool = False
 
     @property
     def marks_clue(self) -> bool:

@@ -8,7 +8,8 @@ from enum import Enum
 import pytest
 
 from roamcheck import Inject, Network, Node, check
-from roamcheck.app.pages.network_presenter import change_lines, describe_outcome
+from roamcheck.app.pages.builder import verdict_sentence
+from roamcheck.app.pages.network_presenter import change_lines
 from roamcheck.checker.counterexamples.presenter import export
 from roamcheck.checker.counterexamples.traces.conclusion import conclusion, violation_line
 from roamcheck.checker.counterexamples.wording import readable
@@ -146,7 +147,7 @@ def test_message_of_several_lines_keeps_its_layout():
         "        get  <2>",
     ]
     assert violation_line(trace) == "no order fits …"
-    assert describe_outcome(trace)[0] == "Violated: no order fits."
+    assert verdict_sentence(trace) == "table is violated: no order fits"
     assert "get  &lt;2&gt;" in trace._repr_html_()
 
 

@@ -147,6 +147,14 @@ def violation_line(trace: Trace) -> str:
     return f"{first} …" if rest else str(Violation(first, values))
 
 
+def violation_statement(trace: Trace) -> str:
+    """Return the sentence that follows `trace.outcome`, without values, tables or a traceback."""
+    if (violation := displayed_violation(trace)) is None:
+        return ""
+    sentence = trace.system.presenter.violation_sentence(trace)
+    return sentence or violation.conjunct.strip().partition("\n")[0]
+
+
 def reason_lines(trace: Trace) -> list[str]:
     """Return lines on the element or subcondition that makes the property false, if known."""
     return [line for reason in false_parts(trace) for line in reason.lines()]

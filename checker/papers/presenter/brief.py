@@ -18,7 +18,7 @@ from roamcheck.checker.support.text import text_width, wrap_lines
 from roamcheck.checker.verdicts.failures import INDENT
 
 from .changes import NodeChange, QueueChange, Topic
-from .explanations import EXPLAINERS, explain_violation, is_loop
+from .explanations import EXPLAINERS, explain_violation
 
 # A step's citation of the paper ends at this column. Further right, a reader could not tell which
 # row it belongs to.
@@ -91,7 +91,5 @@ def brief_conclusion(
     presenter = trace.system.presenter
     sentence, detail, _ = explain_violation(trace, presenter.messages(trace), config)
     line = f"   {trace.outcome}: {sentence} {detail}".rstrip()
-    if trace.property == "no-routing-loop" and not is_loop(trace):
-        line += " This is a dead end, which the property forbids too."
     values = conclusion(trace, clip)[1:] if trace.shows_code else []
     return [clip(line) if clip else line, *values]

@@ -44,6 +44,13 @@ class Audit:
             self.false += (f"{label}: {text}" for text in wrong_blame(facts, self.claims))
         self.false += (f"{label}: misleading clue: {text}" for text in misleading_clues(trace))
 
+    def read_page(self, trace, view):
+        """Judge the headline, the explanation and the rows of the trace's page."""
+        with trace.system.imports():
+            facts = Facts(trace)
+            for part, number, sentence in page_claims(trace, view):
+                self.judge(facts, part, number, sentence, "page")
+
     def judge(self, facts, part, number, sentence, label=""):
         report = f"{label}: {part} at step {number}: {sentence}"
         for pattern, rule in RULES[part]:
@@ -83,6 +90,15 @@ def printed_claims(trace):
         yield "ending", trace.length, cause
     phrases = assumed(trace.system.config, actions={step.action for step in trace.steps})
     yield from (("radio", trace.length, each) for each in phrases if each.startswith("the radio"))
+
+
+def page_claims(trace, view):
+    explanation = f"{view.sentence} {view.detail.partition('Unavoidable after')[0]}".strip()
+    yield from (("ending", trace.length, each) for each in FULL_STOP.split(explanation))
+    for number, row in enumerate(view.rows[1:], 1):
+        yield "headline", number, row.headline
+        yield from (("change", number, each) for each in row.changes)
+        yield from (("clue", number, each) for each in row.remarks)
 
 
 def text_claims(text, trace):

@@ -2,11 +2,13 @@
 
 import csv
 import json
+import shutil
 from pathlib import Path
 
 import pytest
 
 from roamcheck.app.pages import curves, exhibits, grid_figures
+from roamcheck.app.pages.sweeps.delivery import render_delivery
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary, HuntSummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from support.commands import roamcheck
@@ -78,16 +80,65 @@ def test_the_longest_caption_has_60_words_at_most(grid, monkeypatch):
     assert len(caption.split()) <= 60
 
 
-def test_only_a_point_below_100_percent_has_a_bar(grid):
-    points = [grid_figures.delivery_points("a", cell, [])[0] for cell in grid[0].cells]
-    shapes = {(each.estimate.value == 100, each.estimate.low is None) for each in points}
-    assert shapes == {(True, True), (False, False)}
+def bars(axes):
+    """Return each interval that a panel draws, as (x, low, high)."""
+    return [
+        (x, low, high) for each in axes.collections for (x, low), (_, high) in each.get_segments()
+    ]
+
+
+def test_each_point_has_an_interval_clear_of_the_frame_and_of_the_others(grid):
+    assert any(cell["overall"]["ratio"] == 1 for cell in grid[0].cells)
+    cells = [cell for cell in grid[0].cells if cell["workload"] == grid[0].cells[0]["workload"]]
+    points = [p for cell in cells for p in grid_figures.delivery_points(cell["label"], cell, [])]
+    for axes in curves.plot_points(points).axes:
+        left, right = axes.get_xlim()
+        margin = (right - left) / 100
+        places = {x for x, *_ in bars(axes)}
+        assert len(places) == len(cells)
+        assert all(left + margin < x < right - margin for x in places)
+
+
+def test_a_long_interval_is_cut_and_labelled_instead_of_flattening_the_curve():
+    estimates = {"0": curves.Estimate(185, 162, 7546), "10": curves.Estimate(168, 138, 213)}
+    points = [curves.Point("a", {"loss": x}, "messages", each) for x, each in estimates.items()]
+    (axes,) = curves.plot_points(points).axes
+    top = axes.get_ylim()[1]
+    assert 213 < top < 2 * 185
+    assert bars(axes) == [(0, 162, top), (10, 138, 213)]
+    assert [text.get_text() for text in axes.texts] == ["↑ 7,546"]
+
+
+def test_the_page_has_the_terminals_answer_before_its_limits(grid):
+    summary, printed = grid
+    page = render_delivery("d", summary)
+    assert f"<h1>Measured: {wording.delivery_ending(summary).headline}</h1>" in page
+    share = wording.share_text(summary.cells[-1]["overall"])
+    assert share in printed.partition("MEASURED")[2]
+    assert page.index(share) < page.index("<table") < page.index("<h2>Limits")
+    titles = [title for title, *_ in wording.tables(summary)]
+    assert all(titles)
+    assert len({*titles}) == len(titles)
+
+
+def test_a_legend_never_calls_a_design_protocol(tmp_path):
+    examples = Path(__file__).parents[2] / "examples"
+    shutil.copy(examples / "classes" / "pubsub.py", tmp_path / "mine.py")
+    record, _ = swept(tmp_path, "mine.py --brokers=1,2 --seeds=1 --workers=1")
+    (legend,) = grid_figures.failures_exhibit(HuntSummary(record)).plot().legends
+    assert [text.get_text() for text in legend.texts] == ["mine"]
+
+    shutil.rmtree(tmp_path / "d")
+    shutil.copy(examples / "variants" / "no_drop.py", tmp_path / "protocol.py")
+    options = "--brokers=1 --moves=0 --events=1 --loss=0 --seeds=1 --workers=1"
+    record, _ = swept(tmp_path, f"mine.py:protocol --protocol=protocol.py {options}")
+    (legend,) = grid_figures.delivery_exhibit(DeliverySummary(record)).plot().legends
+    assert [text.get_text() for text in legend.texts] == ["mft-pubsub+protocol", "mine.py"]
 
 
 @pytest.mark.parametrize("rates", [["0"], ["0", "0.001"], [*map(str, range(0, 90, 3))]])
 def test_no_axis_shows_negative_loss(rates):
     (axes,) = curves.plot_points([point(100, loss=rate) for rate in rates]).axes
-    assert axes.get_xlim()[0] >= 0
     assert {label.get_text() for label in axes.get_xticklabels()} <= {*rates}
     assert all((axes.get_xlabel(), axes.get_ylabel()))
 

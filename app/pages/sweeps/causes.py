@@ -24,7 +24,7 @@ from roamcheck.checker.papers.coverage.line_tags import (
     describe,
     parse_citations,
 )
-from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.support.text import format_ranges, plural
 from roamcheck.checker.sweeps.report.summary import trace_name
@@ -79,7 +79,7 @@ def render_causes(causes: Sequence[Row], traces: Traces) -> str:
         meaning = PROPERTIES[name].description if protocol and name in PROPERTIES else ""
         parts.append(f"<h3>{escape(title)}</h3>")
         if meaning:
-            parts.append(f'<p class="over">The property: {escape(meaning)}.</p>')
+            parts.append(f'<p class="over">The property: {prose(meaning)}.</p>')
         parts.append(first)
         if others:
             label = plural(len(others), "more cause")
@@ -128,7 +128,7 @@ def listed_cause(cause: Row) -> str:
 
 def drawn_cause(cause: Row, traces: Traces, is_open: bool) -> str:
     sentence, body = traces.draw(cause)
-    heading = f"<b>{escape(sentence)}</b><small>{escape(extent(cause))}</small>"
+    heading = f"<b>{prose(sentence)}</b><small>{escape(extent(cause))}</small>"
     return (
         f'<details class="cause"{" open" if is_open else ""}><summary>{heading}</summary>'
         f"{body}</details>"
@@ -140,10 +140,10 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
     view = replayed(cause, text, model, obstacles)
     if isinstance(view, str):
         sentence = failure_text(cause)
-        trace = f'<p class="over">{escape(view)}</p>{recorded_steps(text)}'
+        trace = f'<p class="over">{prose(view)}</p>{recorded_steps(text)}'
     else:
-        sentence = view.sentence or cause["conjunct"]
-        detail = f'<p class="detail">{escape(view.detail)} {escape(critical_step(view))}</p>'
+        sentence = view.sentence or failure_text(cause)
+        detail = f'<p class="detail">{prose(view.detail)} {escape(critical_step(view))}</p>'
         trace = f"{detail}{topology_strip(view)}{page.static_chart(view)}"
     return sentence, f"{trace}{pseudocode(cause)}{replay_hint(cause)}"
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
-from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.wording.changes import Entry
 from roamcheck.checker.sweeps.report.wording.overview import Row
@@ -44,7 +44,7 @@ class ChangeRows:
         heading = f"<b>{escape(entry.name)}</b>: {escape(entry.properties)}"
         if row is None:
             return f'<div class="cause">{heading}</div>'
-        heading += f"<small>{escape(row['description'] or '')}</small>"
+        heading += f"<small>{prose(row['description'] or '')}</small>"
         state = " open" if row is self.first and row["change"] == "broken" else ""
         content = f"<summary>{heading}</summary>{self.trace(row)}"
         return f'<details class="cause"{state}>{content}</details>'
@@ -54,7 +54,7 @@ class ChangeRows:
         fact = escape(f"{row['protocol']} violates {row['property']} in {steps}.")
         if row["number"] in self.drawings:
             sentence, body = self.drawings[row["number"]]
-            return f'<p id="c{row["number"]}">{fact} <b>{escape(sentence)}</b></p>{body}'
+            return f'<p id="c{row["number"]}">{fact} <b>{prose(sentence)}</b></p>{body}'
         link = ""
         if example := self.examples.get(row["cause"]):
             name = escape(example["scenario"])

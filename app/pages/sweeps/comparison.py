@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.storage.files import FileError, read_text
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 
 from .causes import drawing
-from .page import folded, note, report_page, text_table
+from .page import folded, note, paragraphs, report_page, text_table
 
 # The most traces to draw in each section, such as "Broken". Each takes up to a second.
 MAX_DRAWN = 4
@@ -28,7 +28,7 @@ def render_comparison(result: Comparison, table: Sequence[Sequence[str]], svg: s
         ),
         "Fixed": changes(result.fixed, result.base, is_open=not result.broken),
         "Never ran": "".join(map(note, result.unreached)),
-        "Limits": "".join(f"<p>{escape(text)}</p>" for text in limits(result)),
+        "Limits": paragraphs(limits(result)),
         "Warnings": "".join(map(note, result.warnings)),
     }
     sentences = [result.headline, result.first_to_fail]
@@ -84,7 +84,7 @@ def changes(entries: Sequence[Change], violator: str, is_open: bool, base: str =
         if base and change.base_violates:
             fact += f"; {base} violates {', '.join(change.base_violates)} under some schedule"
         heading = f"<b>{escape(change.scenario)}</b>: {escape(fact)}"
-        heading += f"<small>{escape(change.description)}</small>"
+        heading += f"<small>{prose(change.description)}</small>"
         trace = drawn(change) if number < MAX_DRAWN else note("To draw this trace, add --open:")
         command = escape(shell_command("roamcheck", *change.replay))
         state = " open" if is_open and number == 0 else ""
@@ -103,4 +103,4 @@ def drawn(change: Change) -> str:
     row = {"protocol": "+" if variant else "", "trace": None}
     row |= dict.fromkeys(("property", "conjunct"), change.property)
     sentence, body = drawing(row, text, variant, obstacles=[])
-    return f"<p><b>{escape(sentence)}</b></p>{body}"
+    return f"<p><b>{prose(sentence)}</b></p>{body}"

@@ -11,7 +11,7 @@ from math import ceil, floor, log10
 from roamcheck.app.pages.chart import Box, draw_text
 from roamcheck.app.pages.grid_figures import reading_sentences, titled_rates
 from roamcheck.app.pages.probability_plot import LogAxis, coordinates
-from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.summaries.hunt_grid import pooled
@@ -31,7 +31,7 @@ from roamcheck.spec.readings import READINGS
 from .causes import MAX_DRAWN_CAUSES, Traces, failure_text
 from .costs import cost_section
 from .headline import sweep_headline, with_headline
-from .page import document, errors, note, table, text_table
+from .page import document, errors, note, paragraphs, table, text_table
 
 WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
 LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # the edges of the area within a plot's axes
@@ -71,7 +71,7 @@ def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
     for title, columns, rows, remark in (*tables, hunt_overview.coverage_table(summary)):
         if rows:
             sections[title.capitalize()] = text_table(columns, rows) + note(remark)
-    sections["Bounds"] = "".join(f"<p>{escape(line)}</p>" for line in hunt_overview.bounds(by_cell))
+    sections["Bounds"] = paragraphs(hunt_overview.bounds(by_cell))
     runs = plural(sum(hunt["seeds"] - hunt["errors"] for hunt in by_cell.hunts), "run")
     steps = plural(sum(hunt["steps"] for hunt in by_cell.hunts), "step")
     result = [*summary.result, *reading_sentences(summary.asked)]
@@ -143,9 +143,9 @@ def cause_lists(groups: list[CauseGroup], traces: Traces, opens_first: bool) -> 
 
 
 def cause_item(cause: Row, extent: str, traces: Traces, is_open: bool) -> str:
-    title = escape(hunt_overview.cause_title(cause))
+    title = prose(hunt_overview.cause_title(cause))
     css_class = ' class="broken"' if cause["blame"] == "own" else ""
-    heading = f"<summary><b{css_class}>{title}</b><small>{escape(extent)}</small></summary>"
+    heading = f"<summary><b{css_class}>{title}</b><small>{prose(extent)}</small></summary>"
     body = "".join(example(cause, traces))
     return f'<details class="cause"{" open" if is_open else ""}>{heading}{body}</details>'
 
@@ -170,7 +170,7 @@ def example(cause: Row, traces: Traces) -> Iterator[str]:
         yield "<p>The page has no room to draw it.</p>"
     else:
         sentence, body = traces.draw(cause)
-        yield f"<p><b>{escape(sentence)}</b></p>{body}"
+        yield f"<p><b>{prose(sentence)}</b></p>{body}"
         return
     if cause["scenario_file"]:
         yield f"<code>{escape(hunt_overview.cause_command(cause))}</code>"
@@ -180,7 +180,7 @@ def when_to_stop(summary: HuntSummary) -> str:
     plots = "".join(map(plot, hunt_overview.discoveries(summary)))
     if not plots:
         return ""
-    evidence = "".join(f"<p>{escape(t)}</p>" for t in hunt_overview.stopping_sentences(summary))
+    evidence = paragraphs(hunt_overview.stopping_sentences(summary))
     return f'{evidence}<div class="plots">{plots}</div>{note(hunt_overview.SHRUNK_NOTE)}'
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from math import ceil, floor, log2
 
 from roamcheck.app.pages.probability_plot import coordinates
-from roamcheck.checker.support.html import escape
+from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary, MatrixSummary
@@ -90,7 +90,7 @@ def trace_items(table: Row, traces: Traces) -> Iterator[str]:
             sentence, body = traces.draw(row)
         yield (
             f'<details class="cause"><summary><b>{escape(matrix.trace_title(row))}</b>'
-            f"<small>{escape(sentence)}</small></summary>"
+            f"<small>{prose(sentence)}</small></summary>"
             f'<div class="linked" id="t{anchor}">{body}</div></details>'
         )
 

@@ -14,7 +14,7 @@ from roamcheck.checker.sweeps.report.wording.overview import Row
 from .causes import Traces
 from .headline import sweep_headline
 from .hunt import cause_item
-from .page import document, errors, note, text_table
+from .page import document, errors, note, paragraphs, text_table
 
 FINDINGS = {
     "violated": "a violation",
@@ -46,9 +46,7 @@ def render_scopes(location: str, summary: ScopeSummary, traces: Traces) -> str:
                 cause_item(cause, scopes.cause_extent(cause), traces, cause is summary.causes[0])
                 for cause in causes
             ),
-            "Asked for": "".join(
-                f"<p>{escape(line)}</p>" for line in map(current_heading, entry["bounds"])
-            ),
+            "Asked for": paragraphs(map(current_heading, entry["bounds"])),
         }
         for title, markup in parts.items():
             if markup:

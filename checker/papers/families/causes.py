@@ -4,7 +4,8 @@ The run has already been shrunk to a small scenario. For a published protocol, w
 set of changes that removes the failure. That set is the cause. The changes come from our protocol
 "amended", so most are our fixes and not readings of a paper. It is not enough that the same run
 passes with a change: one more message shifts the schedule, and may hide a race without fixing it.
-So the scenario is searched for any schedule that still fails.
+So the scenario is searched for any schedule that still fails. Nor does a change count if it passes
+only because an event is no longer owed, as when the subscription then never reaches the publisher.
 
 Other failures are grouped by the kinds of move that they need, such as a client's move or a crash.
 """
@@ -21,10 +22,11 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.model.interface import SCENARIO_SEMANTICS, state_after
+from roamcheck.model.interface import SCENARIO_SEMANTICS, Model, state_after
 from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
+from roamcheck.spec.state import Subscriber, owed_events
 
-from .confirmation import may_fail
+from .confirmation import continuations, may_fail, with_property
 from .runs import BrokerRun, verb
 from .scenarios import model_steps
 
@@ -107,20 +109,32 @@ def amendments(system: ScenarioSystem) -> dict[str, str]:
     }
 
 
+def events_due(model: Model, run: BrokerRun) -> set[tuple[str, str]]:
+    """Return each subscriber with each event that it is owed or has, once `model` follows `run`."""
+    assert run.failure is not None
+    path = next(continuations(with_property(model, run.failure.property), run))
+    subscribers = (each for each in path.graph.state(path.node) if isinstance(each, Subscriber))
+    return {(s.me, event) for s in subscribers for event in (*owed_events(s), *s.received)}
+
+
 def removing_readings(system: ScenarioSystem, run: BrokerRun) -> dict[str, str]:
     """Return a minimal set of `amendments` that removes the failure, or {} if none is found."""
+    needed = amendments(system)
+    if not needed:
+        return {}
+    due = events_due(system.config.model(), run)
 
     def removes(values: Mapping[str, str]) -> bool:
         check_interrupt()
         config = replace(system.config, readings=system.config.readings.with_values(values))
-        return not may_fail(config.model(), run)
+        model = config.model()
+        return not may_fail(model, run) and (not due or due <= events_due(model, run))
 
-    needed = amendments(system)
     # Try single readings first, since all amendments together cause failures of their own.
     for name, value in needed.items():
         if removes({name: value}):
             return {name: value}
-    if not needed or not removes(needed):
+    if not removes(needed):
         return {}
     previous = None
     while needed != previous:  # repeat: dropping one correction may make another needless

@@ -25,8 +25,7 @@ def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
     if summary.cells and not lines.quiet:
         report.prose("This sweep measures delivery in random runs.")
         for title, columns, rows in wording.tables(summary):
-            if title:
-                report.prose(title)
+            report.prose(title)
             report.table(columns, rows)
             report.say("")
         for line in outcome_lines([*wording.legend(summary), *wording.settings(summary)]):

@@ -44,11 +44,11 @@ def print_rates(summary: Summary | None, ending: Ending) -> Ending:
     ending = ending._replace(facts=[fact for fact in facts if fact not in moved])
     is_bundled = "nodes" not in summary.asked
     table = rate_lines(rate_table(summary), is_bundled)
-    lines = ["", *outcome_lines(moved), "", *table]
     brief = rate_lines(rate_table(summary, by_property=False), is_bundled)
     if height([*table, *closing_lines(ending)]) + LATER_ROWS > SCREEN_ROWS and brief != table:
-        lines += ["", *brief]
-    for line in lines:
+        detailed = rate_table(summary, subject="Each kind of failure")._replace(note="")
+        table = [*rate_lines(detailed, is_bundled), "", *brief]
+    for line in ("", *outcome_lines(moved), "", *table):
         report.say(line)
     return ending
 
@@ -73,5 +73,5 @@ def rate_lines(table: Table, is_bundled: bool) -> list[str]:
         rows.append([name, *row[keys + 1 :]])
     columns = [table.rows[0][0] if has_one_protocol else "protocol", *table.columns[keys + 1 :]]
     title = wrap_words(f"{table.title}:", page_width())
-    note = wrap_words(escape_controls(table.note), page_width())
+    note = wrap_words(escape_controls(table.note), page_width()) if table.note else []
     return [*title, *table_lines(columns, rows), *note]

@@ -215,8 +215,10 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     if not runs:
         return f"{hunt['label']} has run no seed to its end."
     seeds = plural(runs, "seed")
-    suspected = "is suspected of never settling" if "network" in hunt else "is never quiescent"
-    phrases = {"violated": "violates a property in", "suspected": f"{suspected} in"}
+    phrases = {
+        "violated": "violates a property in",
+        "suspected": "is suspected of never settling in",
+    }
     parts = [f"{phrase} {hunt[key]:,}" for key, phrase in phrases.items() if hunt[key]]
     if not parts:
         return f"{hunt['label']} has no violation in {seeds}, which is not a proof."
@@ -467,9 +469,12 @@ def failure_title(summary: HuntSummary, name: str) -> str:
 
 
 def untested_rows(hunts: Sequence[Row], *keys: str) -> list[list[str]]:
-    """Return the row that counts the untested runs of each hunt, or no row if there are none."""
-    counts = [hunt["untested"] or 0 for hunt in hunts]
-    return [[*keys, UNTESTED, *(f"{count:,}" for count in counts)]] if any(counts) else []
+    """Return the row that counts the untested runs of each hunt, or no row if there are none.
+
+    A cell reads "3 of 40", since the rows above it may hold percentages.
+    """
+    cells = (f"{hunt['untested'] or 0:,} of {hunt['seeds'] - hunt['errors']:,}" for hunt in hunts)
+    return [[*keys, UNTESTED, *cells]] if any(hunt["untested"] for hunt in hunts) else []
 
 
 def untested_suffix(runs: int | None) -> str:

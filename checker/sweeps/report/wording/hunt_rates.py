@@ -30,12 +30,12 @@ def failed_properties(summary: HuntSummary) -> list[str]:
     return [ANY, *(name for name, _ in totals.most_common())]
 
 
-def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
+def rate_table(summary: HuntSummary, by_property: bool = True, subject: str = "") -> Table:
     """Return the percentages of failing runs, with a column for each value of the longest axis.
 
     Each protocol and value of the other axes has a group of rows: one for ANY, one for each
     property that fails in the group, one for any untested runs, and one for the moves if the kinds
-    of move vary.
+    of move vary. `subject` replaces "Failing runs" in the title.
     """
     axes = varied(summary.hunts)
     across = max(axes, key=lambda name: len(axes[name]))
@@ -55,10 +55,10 @@ def rate_table(summary: HuntSummary, by_property: bool = True) -> Table:
                 rows.append([*keys, name, *(rate_text(cell, name) for cell in cells)])
         rows += untested_rows(cells, *keys)
         if "kinds" in axes:
-            rows.append([*keys, WITH_MOVE, *map(moves_text, cells)])
+            rows.append([*keys, WITH_MOVE, *map(moves_cell, cells)])
     runs = run_counts([{"runs": hunt["seeds"] - hunt["errors"]} for hunt in summary.hunts])
     has_suspects = any(hunt["suspected"] for hunt in summary.hunts)
-    subject = "Failing or suspected runs" if has_suspects else "Failing runs"
+    subject = subject or ("Failing or suspected runs" if has_suspects else "Failing runs")
     title = f"{subject} by {across}, in % of {runs} (95% Wilson interval)"
     note = f"{HIDING} {UNTESTED_NOTE}" if untested_rows(summary.hunts) else HIDING
     if repeats := [label for label in cell_numbers(summary.hunts) if label not in shown]:
@@ -81,6 +81,11 @@ def runs_by_kind(hunt: Row) -> dict[str, int]:
 def moves_text(hunt: Row) -> str:
     """Return the numbers of `runs_by_kind`, such as "30, 11"."""
     return ", ".join(map(str, runs_by_kind(hunt).values()))
+
+
+def moves_cell(hunt: Row) -> str:
+    """Return `moves_text` for a table of percentages, such as "30, 11 of 40"."""
+    return f"{moves_text(hunt)} of {hunt['seeds'] - hunt['errors']:,}"
 
 
 def rate_text(hunt: Row, name: str) -> str:

@@ -85,12 +85,13 @@ def test_the_last_screen_has_the_table_and_the_verdict(grid):
     for text in swept, run(folder, "report", "out").stdout:
         screen = last_screen(text)
         assert "Failing runs by kinds" in screen
+        assert text.count("Each kind of failure by kinds") == text.count("Failing runs by") == 1
         assert HIDING in screen
         assert "FAILED  your property never_alone is violated" in screen
         assert "assumes" in text
         cells = re.findall(r"\d+ \(\d+–\d+\)", "".join(re.findall(r"(?m)^brokers=.*", screen)))
         assert cells == [rate_text(hunt, "any failure") for hunt in hunts]
-        counts = re.findall(r"\d+", " ".join(re.findall(r"runs with the move.*", screen)))
+        counts = re.findall(r"(?<!of )\b\d+", " ".join(re.findall(r"runs with the move.*", screen)))
         kinds = [(h, k) for h in hunts for k in h["workload"]["kinds"].split(",")]
         moves = [h["runs_with_move"][k.replace("client-move", "detach")] for h, k in kinds]
         assert [*map(int, counts)] == moves

@@ -114,8 +114,9 @@ def test_each_cause_is_named_drawn_and_saved(hunt, tmp_path):
     assert page.count('class="chart"') == len(causes)
     assert "causes found against seeds" in page
     assert "kinds of failure" in (tmp_path / "causes.svg").read_text()
-    for text in (page, " ".join(result.stdout.split())):
-        assert f"passes with `--reading {readings[0]}" in text
+    assert "`" not in page.partition("<article>")[2]
+    for text, quote in (page, '<code class="inline">'), (" ".join(result.stdout.split()), "`"):
+        assert f"passes with {quote}--reading {readings[0]}" in text
         assert "only counted" in text
     assert run_first_command(result.stdout, tmp_path).returncode == 0
     assert roamcheck("check", causes[0]["scenario_file"], cwd=tmp_path).returncode == 1
@@ -184,3 +185,21 @@ def test_a_damaged_manifest_is_refused_in_one_line(hunt, tmp_path):
     result = roamcheck("report", tmp_path)
     assert (result.returncode, result.stderr.count("\n")) == (2, 1)
     assert "damaged" in result.stderr
+
+
+def test_a_fix_is_no_cause_if_the_event_is_then_only_no_longer_owed(tmp_path):
+    options = "--protocol=mft-pubsub --brokers=4 --seed=29 --seeds=2 --master=none --workers=1"
+    roamcheck("sweep", *options.split(), "--out=d", "--json=d.json", cwd=tmp_path)
+    (hunt,) = json.loads((tmp_path / "d.json").read_text())["hunts"]
+    fixed, excused = sorted(hunt["findings"], key=lambda finding: finding["seed"])
+
+    def is_vacuous(finding, reading):
+        words = f"d/{finding['scenario']}", "--property=delivered", f"--reading={reading}"
+        done = roamcheck("check", *words, "--json=-", cwd=tmp_path)
+        verdict = json.loads(done.stdout)["properties"]["delivered"]
+        assert verdict["verdict"] == "holds"
+        return bool(verdict.get("vacuous"))
+
+    assert not is_vacuous(fixed, *fixed["cause_readings"])
+    assert is_vacuous(excused, "split-horizon=on")
+    assert excused["cause_readings"] == []

@@ -28,7 +28,7 @@ def test_a_failing_protocol_counts_them_everywhere(tmp_path):
     count = len(sizes)
     report = roamcheck("report", "d", "--master=none", "--html=page.html", cwd=tmp_path)
     for text in printed, " ".join(report.stdout.split()):
-        assert f"untested runs {count}" in text
+        assert f"untested runs {count} of 20" in text
         assert f"{count} of 20 runs could not test" in text.partition("FAILED")[2]
     page = (tmp_path / "page.html").read_text(encoding="utf-8")
     assert page.count(f", {count} untested") == 2  # beside the bar, and in the table by size
@@ -41,8 +41,10 @@ def test_a_grid_counts_them_in_each_cell(tmp_path):
     pytest.importorskip("matplotlib")
     printed, sizes = swept(tmp_path, "3,4")
     counts = [str(sizes.count(brokers)) for brokers in (3, 4)]
-    assert f"untested runs {' '.join(counts)}" in printed
-    roamcheck("report", "d", "--master=none", "--figures=f", cwd=tmp_path)
+    cells = [f"{count} of 20" for count in counts]  # the table's other rows are in percent
+    assert f"untested runs {' '.join(cells)}" in printed
+    roamcheck("report", "d", "--master=none", "--figures=f", "--html=p.html", cwd=tmp_path)
+    assert "</td><td>".join(cells) in (tmp_path / "p.html").read_text(encoding="utf-8")
     rows = csv.DictReader((tmp_path / "f/failures.csv").read_text().splitlines())
     assert [row["untested"] for row in rows] == counts * 2  # any failure, and `delivered`
     assert "untested" in (tmp_path / "f/failures.svg").read_text(encoding="utf-8")

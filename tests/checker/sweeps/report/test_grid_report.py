@@ -85,7 +85,6 @@ def test_the_last_screen_has_the_table_and_the_verdict(grid):
     for text in swept, run(folder, "report", "out").stdout:
         screen = last_screen(text)
         assert "Failing runs by kinds" in screen
-        assert text.count("Each kind of failure by kinds") == text.count("Failing runs by") == 1
         assert HIDING in screen
         assert "FAILED  your property never_alone is violated" in screen
         assert "assumes" in text
@@ -95,6 +94,13 @@ def test_the_last_screen_has_the_table_and_the_verdict(grid):
         kinds = [(h, k) for h in hunts for k in h["workload"]["kinds"].split(",")]
         moves = [h["runs_with_move"][k.replace("client-move", "detach")] for h, k in kinds]
         assert [*map(int, counts)] == moves
+
+
+def test_a_table_that_overflows_the_screen_and_its_summary_differ_in_title(grid, monkeypatch):
+    monkeypatch.setattr("roamcheck.app.cli.commands.sweeps.rates.SCREEN_ROWS", 5)
+    text = run(grid[0], "report", "out").stdout
+    assert re.findall(r"(?m)^(.*) by kinds, in %", text) == ["Each kind of failure", "Failing runs"]
+    assert text.count(HIDING) == 1
 
 
 def test_a_cause_is_told_once_for_all_cells(grid):

@@ -193,13 +193,11 @@ def test_a_fix_is_no_cause_if_the_event_is_then_only_no_longer_owed(tmp_path):
     (hunt,) = json.loads((tmp_path / "d.json").read_text())["hunts"]
     fixed, excused = sorted(hunt["findings"], key=lambda finding: finding["seed"])
 
-    def is_vacuous(finding, reading):
+    def verdict(finding, reading):
         words = f"d/{finding['scenario']}", "--property=delivered", f"--reading={reading}"
         done = roamcheck("check", *words, "--json=-", cwd=tmp_path)
-        verdict = json.loads(done.stdout)["properties"]["delivered"]
-        assert verdict["verdict"] == "holds"
-        return bool(verdict.get("vacuous"))
+        return json.loads(done.stdout)["properties"]["delivered"]
 
-    assert not is_vacuous(fixed, *fixed["cause_readings"])
-    assert is_vacuous(excused, "split-horizon=on")
+    assert verdict(fixed, *fixed["cause_readings"])["verdict"] == "holds"
+    assert "no event was due" in verdict(excused, "split-horizon=on")["why"]
     assert excused["cause_readings"] == []

@@ -22,6 +22,7 @@ from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
 from support.networks import Lamp
 from support.outside import find_program
+from support.trace_kinds import trace_of
 
 pytestmark = pytest.mark.needs("chromium")
 
@@ -87,6 +88,19 @@ def test_clues_leave_the_selected_step_on_the_first_screen(tab, tmp_path, width,
     assert "b2's route to s1 is wrong" in tab.locator(".clues").inner_text()
     tab.locator(".clues summary").click()
     assert "if not fresher(" in tab.locator(".clues").inner_text()
+
+
+def test_links_lead_to_a_loss_and_to_the_step_that_drops_the_event(tab: Any) -> None:
+    tab.set_content(page.render_page(export.view_of(trace_of("scenario")), "", ""))
+    tab.locator(".clues summary").click()
+    tab.locator(".clues button", has_text="step 15").click()
+    assert "e1 is dropped" in tab.locator("ol [aria-current]").inner_text()
+    assert "neither queues it nor sends it on" in tab.locator("#now").inner_text()
+    tab.goto("about:blank")
+    tab.set_content(page.render_page(export.view_of(trace_of("loss")), "", ""))
+    tab.keyboard.press("Home")
+    tab.locator(".deviations button").click()
+    assert "the radio loses" in tab.locator("#now h2").inner_text()
 
 
 def test_clicking_nodes_messages_and_steps_shows_details(tab: Any, trace_url: str) -> None:

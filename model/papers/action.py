@@ -33,9 +33,6 @@ class ScenarioAction:
     awaited_ends: tuple[Channel, ...] = ()  # link ends that must have detected any disconnect
     deferred_reason: str = ""  # why the action is disabled if its receiver defers it with LATER
 
-    def __str__(self) -> str:
-        return f"{self.action}({', '.join(value for _, value in self.arguments)})"
-
 
 def ends_to_await(layout: ScenarioLayout, b: BrokerId, *to: BrokerId) -> tuple[Channel, ...]:
     """Return the link ends for which a move or crash of broker b must wait.

@@ -5,7 +5,6 @@ from dataclasses import dataclass
 import pytest
 
 from roamcheck import LATER, Crash, Inject, LinkDown, LinkUp, Network, Open, Restart, check, replay
-from roamcheck.model.compiler.budget import STILL_TO_COME
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import fire
 
@@ -58,11 +57,7 @@ def refuse(a):
         (pair(moves=[Inject("a", "later")]), ["tell(a, later)"], "a.receive does not return LATER"),
         (pair(moves=[LinkUp("a", "b")]), ["walk(a, b)"], "a is not linked to b"),
         (pair(may=[LinkDown("a", "b")]), ["walk(a, b)"] * 2, "a is linked to b"),
-        (
-            pair(moves=[Crash("a")]),
-            ["crash(a)"] * 2,
-            STILL_TO_COME,
-        ),
+        (pair(moves=[Crash("a")]), ["crash(a)"] * 2, "the move has not happened yet"),
         (
             pair(moves=[LinkDown("a", "b"), LinkDown("b", "a")]),
             ["walk(a, b)", "walk(b, a)"],

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from roamcheck.checker.papers.scenario_files import bundled_scenarios, load_scenario
-from roamcheck.model.compiler.budget import STILL_TO_COME
 from roamcheck.model.interface import Disabled, Model, State, Step, fire
 from roamcheck.model.papers.build import build
 from roamcheck.spec.protocols import PROTOCOLS
@@ -236,18 +235,12 @@ TWICE = {"free": {"publish": 2}}
 AWAY = {"subscribers": {"s1": {"filters": ["f1"]}}, "publishers": {"p1": {}}}
 # options, preceding steps, the step, its unmet guard, whether that is permanent
 DISABLED_CASES: list[tuple[dict[str, Any], str, str, str, bool]] = [
-    (
-        {"moves": PUBLISH},
-        "publish",
-        "publish",
-        STILL_TO_COME,
-        True,
-    ),
+    ({"moves": PUBLISH}, "publish", "publish", "a has not fired yet", True),
     (
         {"moves": ("a: publish e1 after b", "b: publish e2")},
         "",
         "publish p1 e1",
-        "the move comes after publish(p1, e2)",
+        "a comes after b",
         False,
     ),
     (TWICE, "publish p1 e1", "publish p1 e1", "e1 has not been published yet", True),

@@ -442,11 +442,11 @@ def test_unscripted_publish_skips_events_that_the_script_publishes():
 
 def test_scripted_actions_fire_once_after_their_predecessors():
     run = Run(moves=("a: publish e1", "b: publish e2", "c: detach s1 after a, b"))
-    assert run.refused("detach s1") == "the move comes after publish(p1, e1) and publish(p1, e2)"
+    assert run.refused("detach s1") == "c comes after a, b"
     run.do("publish p1 e2")
-    assert run.refused("detach s1") == "the move comes after publish(p1, e1)"
+    assert run.refused("detach s1") == "c comes after a"
     run.do("publish p1 e1")
-    assert run.refused("publish p1 e1") == "the move is still to come (it has already happened)"
+    assert run.refused("publish p1 e1") == "a has not fired yet"
     assert not run.spent
     run.do("detach s1")
     assert run.spent

@@ -143,7 +143,8 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
         trace = f'<p class="over">{prose(view)}</p>{recorded_steps(text)}'
     else:
         sentence = view.sentence or failure_text(cause)
-        detail = f'<p class="detail">{prose(view.detail)} {escape(critical_step(view))}</p>'
+        explanation = page.sentence_markup(view, view.detail)
+        detail = f'<p class="detail">{explanation} {escape(critical_step(view))}</p>'
         trace = f"{detail}{topology_strip(view)}{page.static_chart(view)}"
     return sentence, f"{trace}{pseudocode(cause)}{replay_hint(cause)}"
 

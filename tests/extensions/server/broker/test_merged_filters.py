@@ -1,16 +1,14 @@
 """Filters survive the healing of a partition."""
 
-import asyncio
 import json
 from types import SimpleNamespace
 
 import pytest
 
-from roamcheck.server.broker import content, link, session
+from roamcheck.server.broker import content, session
 from roamcheck.server.broker.link import AcknowledgedLink
-from roamcheck.server.wire import json_line
 from roamcheck.spec.messages import Sub
-from support.brokers import in_event_loop, publish, take, until
+from support.brokers import in_event_loop, take, until
 
 A, B = {"a": 1}, {"b": 1}
 

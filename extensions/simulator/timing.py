@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, replace
 from random import Random
 
+from roamcheck.model.support.keywords import explains_keywords
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
 
@@ -17,6 +18,7 @@ DEFAULT_LATENCY = (0.005, 0.05)
 DIGITS = 9  # times are compared with declared bounds in nanoseconds
 
 
+@explains_keywords({"finds_out": "notice", "seconds": "most"})  # the flags of `simulate`
 @dataclass(frozen=True, slots=True)
 class Timing:
     """The delays of a simulation, in seconds. A pair is a range, sampled uniformly.

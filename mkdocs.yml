@@ -67,6 +67,7 @@ nav:
       - Writing a model: docs/your-protocol.md
       - Faults, timers and time: docs/guides/faults.md
       - Recipes: docs/guides/recipes.md
+      - Libraries, stubs and refusals: docs/guides/libraries.md
       - Hunts: docs/guides/hunts.md
       - pytest and CI: docs/guides/tests.md
       - A property suite: docs/guides/suite.md
@@ -95,12 +96,13 @@ nav:
       - Clusters: docs/reference/clusters.md
       - Files: docs/reference/files.md
       - Performance: docs/performance.md
-  - Existing code:
-      - Libraries, stubs and refusals: docs/guides/libraries.md
+  - asyncio programs:
+      - Contents: docs/asyncio.md
       - "Tutorial: an asyncio service": docs/tutorial-asyncio.md
       - Programs: docs/reference/programs.md
       - Deviations: docs/reference/deviations.md
       - Bugs found in libraries: docs/findings/libraries.md
+      - Inside programs: docs/internals/programs.md
   - Project:
       - Compatibility: docs/reference/compatibility.md
       - Changelog: CHANGELOG.md
@@ -112,7 +114,6 @@ nav:
       - Mobile protocols: docs/internals/protocols.md
       - One seed: docs/internals/one-seed.md
       - One check: docs/internals/one-check.md
-      - Programs: docs/internals/programs.md
       - CPython and native code: docs/internals/cpython.md
       - Extending: docs/internals/extending.md
   - Appendix:

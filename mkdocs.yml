@@ -104,7 +104,7 @@ nav:
       - Bugs found in libraries: docs/findings/libraries.md
       - Inside programs: docs/internals/programs.md
   - Project:
-      - Compatibility: docs/reference/compatibility.md
+      - Stored data and upgrading: docs/reference/compatibility.md
       - Changelog: CHANGELOG.md
       - Architecture: ARCHITECTURE.md
       - Extensions: extensions/README.md
@@ -122,4 +122,3 @@ nav:
       - Prose and pseudocode: docs/appendix/prose.md
       - Tables of the findings: docs/appendix/findings.md
       - Benchmarks: docs/appendix/benchmarks.md
-      - Old releases: docs/appendix/old-releases.md

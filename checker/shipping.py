@@ -146,7 +146,8 @@ class ShippedSystem(ShippedTarget):
             system = replace(system.assuming(**changed), **self.attributes)
         if json_digest([system.settings(), self.target.digest]) != self.digest:
             raise ShippingError(
-                f"{system.name} has other settings on an executor than on the driver"
+                f"{system.name} has other settings on an executor than on the driver;"
+                " a model must not depend on the machine or on chance"
             )
         return loader.load(system.with_learned(self.learned), **options)
 

@@ -80,7 +80,8 @@ class PickledObject:
                 value, modules, class_names = Unpickler(io.BytesIO(self.content)).load()
             except Exception as error:
                 raise ShippingError(
-                    f"cannot unpickle the model on an executor: {summarize(error)}"
+                    f"cannot unpickle the model on an executor: {summarize(error)};"
+                    " pass the model's file instead of an object"
                 ) from None
             finally:
                 is_restoring.reset(token)

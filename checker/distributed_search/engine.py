@@ -186,7 +186,10 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
         return Cycles(0, 0, check_on_driver(search))
     except MemoryError:
         size = f"{max(1, required_bytes(search) >> 20):,} MB"
-        return Unknown(f"liveness needs about {size} of free memory on the Spark driver")
+        return Unknown(
+            f"liveness needs about {size} of free memory on the Spark driver;"
+            " give the driver more, or use --engine tabled"
+        )
 
 
 def count(search: DistributedSearch) -> Counts:

@@ -94,7 +94,9 @@ def partial_verdict(result: R, limit: TimeLimit) -> R:
         if isinstance(prop.verdict, Holds | Unreachable):
             properties[name] = prop.doubted(why)
         elif limit.was_swallowed and prop.trace is not None:
-            properties[name] = prop.doubted(f"the model caught the interrupt at {limit}")
+            properties[name] = prop.doubted(
+                f"the model caught the interrupt at {limit}; catch Exception, not BaseException"
+            )
     stats = replace(
         result.stats,
         interrupted=False,

@@ -266,7 +266,7 @@ def test_liveness_is_unknown_if_the_graph_does_not_fit_on_the_driver(monkeypatch
     monkeypatch.setattr(liveness, "available", lambda: 0)
     network = random_network(0)
     result, expected = on_spark(network), roamcheck.check(network)
-    assert re.fullmatch(r"liveness needs about \d+ MB .* driver", result["stable"].reason)
+    assert re.match(r"liveness needs about \d+ MB .* driver", result["stable"].reason)
     assert result["stable"].status == "unknown"
     for name in ("invariant", "quiescent", "reachable"):
         assert result[name].verdict == expected[name].verdict

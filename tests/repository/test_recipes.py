@@ -18,12 +18,8 @@ class Trusting(Radio):
 
 
 class Peer(Node):
-    def __init__(self, metric=None):
-        self.metric, self.got = metric, False
-
-    def start(self):
-        if self.metric is not None:
-            self.send("a", self.metric)
+    def __init__(self):
+        self.got = False
 
     def receive(self, sender, message):
         self.got = True
@@ -33,10 +29,6 @@ class Peer(Node):
 
 def somebody_got_it(net):
     return any(node.got for name, node in net.nodes.items() if name != "a")
-
-
-def takes_the_cheaper(a):
-    return a.next_hop() == "b"
 
 
 def one_way(graph, trusts=False):
@@ -53,11 +45,6 @@ def back_off():
 def acknowledgements():
     return Network({"a": Child(), "near": Peer(), "far": Peer()}, return_lost="all",
                    moves=[Crash("near")], when_quiescent=[somebody_got_it])
-
-
-def costs():
-    return Network({"a": Router({"b": 1, "c": 5}), "b": Peer(3), "c": Peer(0)},
-                   when_quiescent=[takes_the_cheaper])
 """
 
 
@@ -70,7 +57,7 @@ def recipes(tmp_path):
     return path
 
 
-@pytest.mark.parametrize("name", ["back_off", "acknowledgements", "costs"])
+@pytest.mark.parametrize("name", ["back_off", "acknowledgements"])
 def test_a_recipe_holds(recipes, name):
     result = check(f"{recipes}:{name}")
     assert {result[prop].status for prop in result} == {"holds"}

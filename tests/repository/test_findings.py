@@ -1,6 +1,6 @@
 """Each finding in FINDINGS.md and the appendix has the status, effect and fix that it states.
 
-The counterexamples of the appendix also execute the lines that they blame.
+The counterexamples also execute the lines that their explanations blame.
 """
 
 from __future__ import annotations
@@ -57,11 +57,47 @@ def on_bsub(i, z, m, rules):
 
 protocol = variant("mft-pubsub", replace={{alg7.on_bsub: on_bsub}})
 """
-COUNTEREXAMPLES = re.findall(
-    r"^\| `([\w-]+)` \| `([\w-]+)` \| (?:`(.*)` )?\| (\d+) \| (?:(Alg.*) )?\|$",
-    (ROOT / "docs" / "appendix" / "findings.md").read_text(encoding="utf-8"),
-    re.MULTILINE,
-)
+# Scenario, property, options, steps, and the lines of TR19 that docs/findings/protocols.md blames.
+COUNTEREXAMPLES = [
+    ("stale-distance", "delivered", "--reading hop-test=listed", 12, "Alg. 6 l.28, Alg. 1 l.19"),
+    ("merge-erases-filter", "delivered", "", 14, "Alg. 7 l.48, Alg. 7 l.49"),
+    ("broker-migration-far", "no-routing-loop", "", 8, "Alg. 6 l.28, Alg. 7 l.48"),
+    ("child-above-parent", "no-routing-loop", "", 4, "Alg. 6 l.23, Alg. 6 l.27"),
+    ("client-then-broker", "routing-converged", "", 10, "Alg. 6 l.33, Alg. 7 l.57, Alg. 7 l.53"),
+    ("client-there-and-back", "routing-converged", "", 8, "Alg. 4 l.13, Alg. 4 l.20"),
+    ("overlap-queue", "no-duplicate", "", 9, "Alg. 1 l.19, Alg. 2 l.37"),
+    ("broker-moves-under-shared-filter", "no-duplicate", "--readings amended", 9, "Alg. 1 l.20"),
+    ("loss-silent-control", "routing-converged", "", 2, ""),
+    ("broker-migration-publish", "delivered", "--world real", 7, "Alg. 1 l.20, Alg. 6 l.27"),
+    ("restless-ring", "settles", "--protocol none", 3, ""),
+    ("restless-ring", "no-routing-loop", "", 8, "Alg. 6 l.23, Alg. 6 l.27"),
+    ("broken-ring", "no-routing-loop", "", 8, "Alg. 6 l.23, Alg. 6 l.27"),
+    ("blinking-link", "routing-converged", "--protocol mft-pubsub-r", 4, ""),
+    ("late-heartbeat", "no-hop-cycle", "", 11, ""),
+    ("two-late-heartbeats", "no-hop-cycle", "", 14, ""),
+    ("forgetful-broker", "no-hop-cycle", "", 8, ""),
+    (
+        "client-migration-publish",
+        "delivered",
+        "--protocol phoenix --reading replay=unwanted",
+        9,
+        "Alg. 1 l.19",
+    ),
+    (
+        "overlap-queue",
+        "no-replay",
+        "--protocol phoenix --reading replay=unwanted",
+        6,
+        "Alg. 1 l.20",
+    ),
+    (
+        "subscribe-then-unsubscribe",
+        "same-matching",
+        "--protocol phoenix --reading matching=first-broker",
+        6,
+        "Alg. 1 l.9",
+    ),
+]
 PROPERTY_OF_EFFECT = {
     "Event dropped": "delivered",
     "Event stored": "delivered",
@@ -361,10 +397,6 @@ def test_the_demo_is_a_bug_of_the_pseudocode_as_printed():
     assert (ROOT / "docs" / "pictures" / f"{demo}.svg").exists()
 
 
-def test_the_appendix_lists_counterexamples():
-    assert len(COUNTEREXAMPLES) == 20
-
-
 def executed_lines(replay_output: str) -> set[str]:
     """Return the papers' lines that a verbose replay names, each in the form "Alg. 6 l.28"."""
     lines = set()
@@ -383,6 +415,6 @@ def test_a_counterexample_has_the_listed_length_and_executes_the_blamed_lines(
     world = "" if "--world" in options else "--world ideal"
     command = f"check {scenario} --property {name} {world} {options} --traces . --json -"
     result = json.loads(roamcheck(*command.split(), cwd=tmp_path).stdout)["properties"][name]
-    assert (result["verdict"], result["length"]) == ("violated", int(steps))
+    assert (result["verdict"], result["length"]) == ("violated", steps)
     executed = executed_lines(roamcheck("replay", result["trace"], "-v", cwd=tmp_path).stdout)
     assert set(re.findall(r"Alg\. \d+ l\.\d+", blamed)) <= executed

@@ -5,9 +5,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcheck import check
-from roamcheck.spec.messages import LOST
 
 from .networks import REPAIRED, examples, first_state, layouts
+
+LOST = "(lost)"  # the next hop of a route whose link went down
 
 
 @examples(10)

@@ -83,7 +83,7 @@ class Finding:
 def findings():
     """Yield the rows of the tables. A row in another form is an error, so none is skipped."""
     page = (ROOT / "docs" / "appendix" / "findings.md").read_text(encoding="utf-8")
-    section = page.partition("\n## Counterexamples\n")[2].partition("\n### Lengths and")[0]
+    section = page.partition("\n## Counterexamples\n")[2].partition("\n## ")[0]
     for part in section.split("\n### ")[1:]:
         status, *lines = part.splitlines()
         _header, _rule, *rows = (line for line in lines if line.startswith("|"))

@@ -41,7 +41,9 @@ def _node_key(node: Any) -> Hashable:
     """
     kind: Any = type(node)
     if kind is Blueprint and not node.defaults:
-        kind, items, named = node.kind, node.args, node.kwargs
+        kind = node.kind
+        items = node.args
+        named = node.kwargs
     elif not is_record(node) or kind.__eq__ is object.__eq__:  # the model may ask `node is IDLE`
         return id(node)
     elif isinstance(node, tuple):

@@ -207,7 +207,8 @@ def deviation_list(view: TraceView) -> str:
 
     If the run's deviations are not known, list its lost messages.
     """
-    title, passages = view.deviations_title, view.deviations
+    title = view.deviations_title
+    passages = view.deviations
     if not title and view.losses:
         title = f"this run loses {plural(len(view.losses), 'message')} on working links"
         title += ", among them:" if len(view.losses) > MAX_LOSSES else ":"

@@ -65,7 +65,8 @@ def written_node(layout: ScenarioLayout, old: Any, new: Any) -> Any:
         )
     hints = dict(record_fields(type(old)))
     for field in fields(old):
-        where, value = f"{old.me}.{field.name}", getattr(new, field.name)
+        where = f"{old.me}.{field.name}"
+        value = getattr(new, field.name)
         if value is getattr(old, field.name) or field.name in dict(own_fields(old)):
             continue
         if not fits(layout, value, hints[field.name]):

@@ -144,7 +144,8 @@ def former_protocol_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     from .aodv_corrections import CORRECTION, former_aodv_state
     from .scenario_traces import FILTERS_VERSION, LISTED_FILTERS
 
-    model, step = executed.model, executed.step
+    model = executed.model
+    step = executed.step
     if (former := former_aodv_state(model, step, executed.before)) is not None:
         yield former, CORRECTION
     # The repair acts as it used to if the message that it takes lacks the newer fields.

@@ -99,7 +99,8 @@ class ScenarioHunter(ScenarioExaminer, SeedHunter[BrokerRun, SeedFinding]):
         return [] if self.hunter.guards is None else [self.hunter.guards]
 
     def warnings(self) -> list[CodedWarning]:
-        hunt, guards = self.hunter.hunt, self.hunter.guards
+        hunt = self.hunter.hunt
+        guards = self.hunter.guards
         return [*hunt.config.unsupported(hunt.selected), *(guards.warnings() if guards else ())]
 
     def shrink(self, run: BrokerRun) -> BrokerRun:

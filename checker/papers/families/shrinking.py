@@ -28,6 +28,7 @@ from roamcheck.checker.support.halving import (
 )
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.winding_up import shrinking
+from roamcheck.model.papers.layout import StrayTimer
 from roamcheck.spec.messages import Frame
 
 from .launcher import Launcher
@@ -323,12 +324,15 @@ class Shrinker:
         return attempt
 
     def execute(self, schedule: Schedule, random: Random | None) -> Attempt:
-        network = RecordingBrokers(self.launcher, schedule.setup)
-        if random is None:
-            follow_messages(network, schedule)
-        else:
-            follow_moves(network, schedule, random)
-        network.settle()
+        try:
+            network = RecordingBrokers(self.launcher, schedule.setup)
+            if random is None:
+                follow_messages(network, schedule)
+            else:
+                follow_moves(network, schedule, random)
+            network.settle()
+        except StrayTimer:  # the variant names a node that the candidate has removed or renamed
+            return Attempt(len(schedule.steps) + 1)
         cost = len(network.steps) + len(schedule.setup.parents)
         name, _ = self.kind
         if name not in network.failures or network.failures[name].kind() != self.kind:

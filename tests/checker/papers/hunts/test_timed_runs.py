@@ -249,3 +249,18 @@ def test_a_comparison_finds_what_an_expiry_breaks(tmp_path):
     path.write_text(EXPIRY, encoding="utf-8")
     options = {"seeds": 10, "brokers": "2-3", "scenarios": "client-then-broker"}
     assert roamcheck.compare(str(path), out=tmp_path / "out", **options).verdict == "worse"
+
+
+def running_for(name):
+    return variant(BASE, timers={"t": Timer(lambda i: [name], do_nothing)})
+
+
+def test_shrinking_keeps_the_node_that_a_timer_names():
+    result = hunt(protocol=running_for("s1"), **SMALL)
+    assert "eventual-quiescence" in violated(result)
+    assert result.exit_code == 1
+
+
+def test_a_timer_for_a_node_that_a_run_lacks_is_refused():
+    with pytest.raises(roamcheck.ModelError, match="'b5', which is no node"):
+        hunt(protocol=running_for("b5"), **SMALL)

@@ -41,8 +41,8 @@ def apply_edit(file: Path, diff: str) -> None:
     file.write_text(text.replace(old, new), encoding="utf-8")
 
 
-def transcript(edits: str, length: str, *command: str) -> str:
-    """Return a command with its warnings and output, whose `length` is "short" or "whole"."""
+def transcript(edits: str, *command: str) -> str:
+    """Return a command with its warnings and its shortened output."""
     with TemporaryDirectory() as scratch:
         write_example(Path(scratch), int(edits))
         process = subprocess.run(
@@ -55,8 +55,7 @@ def transcript(edits: str, length: str, *command: str) -> str:
         )
     assert process.stdout, process.stderr
     output = reproducible(process.stdout.rstrip())
-    if length == "short":
-        trace, word, ending = LIMITS.sub("  …\n", output).partition("\nFAILED")
-        output = STEP_DETAIL.sub("", trace) + word + ending
+    trace, word, ending = LIMITS.sub("  …\n", output).partition("\nFAILED")
+    output = STEP_DETAIL.sub("", trace) + word + ending
     warnings = "".join(WARNING.findall(process.stderr))  # notes depend on the machine's speed
     return f"```\n$ {shlex.join(command)}\n{warnings}{output}\n```"

@@ -39,7 +39,7 @@ def edit(file, old, new):
 
 def run_pytest(folder, *arguments):
     """Return the output of a process of its own, which has none of this repository's settings."""
-    command = [sys.executable, "-m", "pytest", "--roamcheck-strict", *arguments]
+    command = [sys.executable, "-m", "pytest", *arguments]
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
 
 

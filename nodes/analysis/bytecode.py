@@ -67,6 +67,22 @@ def argument_count(code: CodeType, offset: int) -> int:
     return code.co_code[offset + 1] if code.co_code[offset] == opmap["CALL"] else 0
 
 
+@lru_cache(4096)
+def enclosing_loops(code: CodeType, offset: int) -> list[list[str]]:
+    """Return the operations of each `for` or `while` loop around the instruction at `offset`.
+
+    A loop ends with an instruction that jumps back over `offset`, to its `argval`.
+    """
+    steps = [*get_instructions(code)]
+    # Skip `JUMP_BACKWARD_NO_INTERRUPT`, which belongs to the small loop of each `await`.
+    return [
+        [step.opname for step in steps if jump.argval <= step.offset < jump.offset]
+        for jump in steps
+        if "JUMP_BACKWARD" in jump.opname and "NO_INTERRUPT" not in jump.opname
+        if jump.argval <= offset < jump.offset
+    ]
+
+
 def is_for_display(code: CodeType) -> bool:
     """Return whether `code` only formats an object for display, or computes annotations."""
     return not {"__repr__", "__str__", "__annotate__"}.isdisjoint(code.co_qualname.split("."))

@@ -5,11 +5,11 @@ The advice to the user names that function in `dormant_timers`, so that its time
 
 from __future__ import annotations
 
-import dis
 from collections.abc import Iterable, Iterator, Sequence
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes.analysis.bytecode import enclosing_loops
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.frames import function_name, suspended_frames
 
@@ -26,21 +26,9 @@ def looping_function(program: Any, functions: Sequence[str]) -> str | None:
     `functions` is the stack at the time the timer was set, innermost first. Choose the first
     function in which a task now waits inside a loop, or else the innermost function.
     """
-    looping = {function_name(frame) for frame in task_frames(program) if is_in_loop(frame)}
+    frames = task_frames(program)
+    looping = {function_name(each) for each in frames if enclosing_loops(each.f_code, each.f_lasti)}
     return next(iter([*filter(looping.__contains__, functions), *functions]), None)
-
-
-def is_in_loop(frame: FrameType) -> bool:
-    """Return whether a frame is suspended inside a `for` or `while` loop.
-
-    It is if a later instruction (at `offset`) jumps back (to `argval`) over the frame's position.
-    """
-    # Skip `JUMP_BACKWARD_NO_INTERRUPT`, which belongs to the small loop of each `await`.
-    return any(
-        each.argval <= frame.f_lasti < each.offset
-        for each in dis.get_instructions(frame.f_code)
-        if "JUMP_BACKWARD" in each.opname and "NO_INTERRUPT" not in each.opname
-    )
 
 
 def dormant_line(program: Any, functions: Iterable[str]) -> str:

@@ -20,9 +20,10 @@ import sys
 import threading
 from collections.abc import Callable, Sequence
 from hashlib import shake_128
-from types import FrameType
+from types import CodeType, FrameType
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from roamcheck.nodes.analysis.bytecode import enclosing_loops
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.barrier import find_caller
@@ -75,6 +76,18 @@ class Draws:
         self.combinations = 1  # the product of the numbers of options so far
         self.excess = 0  # how many draws could not be choices
         self.middles = 0  # how many draws had a middle value among their options
+        self.places: set[tuple[CodeType, int]] = set()  # the calls that `is_repeated` has seen
+
+    def is_repeated(self) -> bool:
+        """Return whether the program makes this call several times in a row.
+
+        It does if the call is in a loop without `await`, or if the step has made it before.
+        """
+        frame, _ = outside_caller()
+        place = frame.f_code, frame.f_lasti
+        is_known = place in self.places
+        self.places.add(place)
+        return is_known or any("SEND" not in loop for loop in enclosing_loops(*place))
 
     def assume(self, assumption: str) -> None:
         """Add an assumption to the verdict, saying which values were not tried.

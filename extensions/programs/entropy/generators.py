@@ -33,7 +33,7 @@ from roamcheck.nodes.guards.seeds import WORDS, has_short_seed
 from roamcheck.nodes.support.redirection import Change, class_change, code_change
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
-from .draws import IDENTIFIERS, MAX_OPTIONS, Draws, current_draws
+from .draws import IDENTIFIERS, MAX_COMBINATIONS, MAX_OPTIONS, Draws, current_draws
 
 NATIVE: dict[str, Any] = dict(vars(_random.Random))
 # A fixed substitute for the seed that Python takes from the system. It has the same length.
@@ -185,15 +185,18 @@ def bits(draws: Draws, _original: Any, _generator: Any, k: int) -> Any:
     return draws.below(2**k) if k % 8 or not k else draws.fresh_number(2**k)
 
 
-def is_alphabet(population: Sequence[Any]) -> bool:
-    """Guess whether `population` is an alphabet for random tokens, like `string.ascii_letters`.
+def is_for_token(draws: Draws, population: Sequence[Any], k: int = 1) -> bool:
+    """Guess whether `k` picks are part of a random token, as from `string.ascii_letters`.
 
-    Tokens must be distinct, but choosing between extremes would give "aaaa" again and again.
+    Tokens must be distinct, but choosing between extremes would give "aaaa" again and again. A
+    token takes many picks. A lone pick, as of a digit or of a peer from "a" to "j", is a choice.
     """
     if len(population) < MIN_ALPHABET or not isinstance(population, Sequence):
         return False
     first = (population[index] for index in range(MIN_ALPHABET))
-    return isinstance(population, bytes) or all(type(c) is str and len(c) == 1 for c in first)
+    if not (isinstance(population, bytes) or all(type(c) is str and len(c) == 1 for c in first)):
+        return False
+    return (k > 1 and len(population) ** k > MAX_COMBINATIONS) or draws.is_repeated()
 
 
 def fresh_generator(draws: Draws, assumption: str) -> Random:
@@ -202,12 +205,10 @@ def fresh_generator(draws: Draws, assumption: str) -> Random:
 
 
 def choice(draws: Draws, original: Any, generator: Any, seq: Any) -> Any:
-    """Replace `choice`, so that a trace shows items, not indices. An alphabet gives a fresh
-    item.
-    """
+    """Replace `choice`, so that a trace shows items, not indices. A token gets a fresh item."""
     if not len(seq):
         return original(generator, seq)  # raises
-    if is_alphabet(seq):
+    if is_for_token(draws, seq):
         return seq[draws.fresh_number(len(seq))]
     return draws.below(len(seq), lambda index: seq[index])
 
@@ -232,12 +233,13 @@ def sample(
 ) -> Any:
     """Replace `sample`: try every possible sample.
 
-    Try just one if there are too many, or if the population looks like an alphabet for tokens.
+    Try just one if there are too many, or if the sample looks like a token.
     """
     original(seeded(0), population, k, counts=counts)  # raises for wrong arguments
     if counts is None:  # with `counts`, the original calls `sample` again without them
         count = math.perm(len(population), k)
-        if reason := IDENTIFIERS if is_alphabet(population) else draws.reason_not_to_choose(count):
+        is_token = is_for_token(draws, population, k)
+        if reason := IDENTIFIERS if is_token else draws.reason_not_to_choose(count):
             generator = fresh_generator(draws, reason)
     return original(generator, population, k, counts=counts)
 
@@ -267,7 +269,8 @@ def choices(
     if weights is not None:
         possible = [population[index] for index, weight in enumerate(weights) if weight > 0]
     count = (len(possible) if len(possible) <= MAX_OPTIONS else 2) ** k
-    if reason := IDENTIFIERS if is_alphabet(possible) else draws.reason_not_to_choose(count):
+    is_token = is_for_token(draws, possible, k)
+    if reason := IDENTIFIERS if is_token else draws.reason_not_to_choose(count):
         return draw(fresh_generator(draws, reason))
     return [draws.below(len(possible), possible.__getitem__) for _ in range(k)]
 

@@ -44,6 +44,12 @@ def outcomes(source):
     [
         ("random.randint(1, 6)", {1, 2, 3, 4, 5, 6}),
         ("random.Random().choice('abc')", {*"abc"}),
+        ("random.choice(string.digits)", {*"0123456789"}),
+        ("secrets.choice([*'abcdefghij'])", {*"abcdefghij"}),
+        ("random.choices(string.digits)[0]", {*"0123456789"}),
+        ("random.sample(string.digits, 1)[0]", {*"0123456789"}),
+        ("int(random.choice(string.digits) + random.choice(string.digits))", {*range(100)}),
+        ("int(''.join(random.choices(string.digits, k=2)))", {*range(100)}),
         ("UNSEEDED.randrange(0, 6, 2)", {0, 2, 4}),
         ("secrets.randbelow(3)", {0, 1, 2}),
         ("random.getrandbits(1)", {0, 1}),
@@ -74,6 +80,7 @@ def test_all_values_of_a_small_or_seeded_draw_are_tried(source, values):
         ("0.3 < random.triangular() < 0.7", [False, False, True]),
         ("random.uniform(-1, 1) != 0", [True, True, True]),
         ("random.choice(range(20))", [0, 19, 10]),
+        ("random.choice(string.ascii_lowercase)", [*"azn"]),
     ],
 )
 def test_a_wide_draw_is_an_extreme_or_the_middle(source, values):
@@ -106,6 +113,21 @@ def test_identifiers_are_distinct_and_no_choice(source):
     found, assumed = outcomes(f"len({{{source} for _ in range(20)}})")
     assert found == [20]
     assert "identifiers" in assumed
+
+
+def test_a_token_whose_characters_come_from_a_helper_stays_distinct():
+    pick = "(lambda: random.choice(string.ascii_letters))"
+    found, _ = outcomes(f"len({{''.join({pick}() for _ in range(8)) for _ in range(20)}})")
+    assert {*found} == {20}
+
+
+def test_each_round_of_a_loop_that_waits_may_pick_any_peer(tmp_path):
+    body = """
+        while True:
+            assert random.choice("abcdefghij") != "h"
+            await asyncio.sleep(1)
+    """
+    assert OneProgram(body).check(tmp_path)["no_exception"].failed
 
 
 def test_a_loop_that_rejects_values_ends():

@@ -100,3 +100,15 @@ def test_ordinary_uses_get_no_warning(work):
 
 def test_a_harmless_setting_gets_no_warning():
     assert not warnings_for(arguments, harmless=["sys.argv"])
+
+
+def test_the_host_gets_its_settings_back():
+    class Configuring(Node):
+        def start(self):
+            socket.setdefaulttimeout(3)
+            sys.setrecursionlimit(54_321)
+            sys.set_int_max_str_digits(0)
+
+    before = getdefaulttimeout(), sys.getrecursionlimit(), sys.get_int_max_str_digits()
+    check(Network({"n": Configuring()}, always=[lambda n: True]))
+    assert (getdefaulttimeout(), sys.getrecursionlimit(), sys.get_int_max_str_digits()) == before

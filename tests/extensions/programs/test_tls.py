@@ -25,6 +25,7 @@ def server_context():
 
 class Server(Program):
     overlaps = 0
+    patient = True  # or aiohttp may close an idle connection before the request arrives
 
     def __init__(self, library):
         self.library = library

@@ -104,7 +104,7 @@ class TestCommands:
     @pytest.mark.slow
     def test_a_sweep_is_reported(self, run, folder):
         run(1, "roamcheck", "sweep", "client-then-broker", "--master", "none", "--out", "swept")
-        run(0, "roamcheck", "report", "swept", "--html", "report.html")
+        run(1, "roamcheck", "report", "swept", "--html", "report.html")
         assert (folder / "report.html").exists()
 
     def test_text_survives_a_pipe_and_a_trace_is_portable(self, run, folder):

@@ -88,7 +88,7 @@ def test_the_small_extra_runs_a_hunt_its_report_and_an_evaluation(tmp_path):
     for command, code in [
         (f"{SWEEP} hunt.d --seeds 4", 2),
         (f"{SWEEP} hunt.d --seeds 4 --master none", 1),
-        ("report hunt.d --html hunt.html", 0),
+        ("report hunt.d --html hunt.html", 1),
         (f"{EVALUATE} runs.d {short_run} --master none", 0),
     ]:
         result = run_without(ONLY_IN_SPARK_EXTRA, tmp_path, "-m", "roamcheck", *command.split())

@@ -251,8 +251,9 @@ class Step:
         self.unsent = Counter(Hop(*call) for call in calls(*UNSENT_EVENTS))
         self.will_return = new.returning - old.returning
         # Only events are returned, and only in protocols with queues. A client drops an event that
-        # returns to it (docs/semantics.md).
-        returns = config.definition.queues and config.assume.in_flight != "lost"
+        # returns to it. `in_flight` concerns failed links, and not the radio (docs/semantics.md).
+        is_kept = config.assume.in_flight != "lost" or self.action == "lose"
+        returns = config.definition.queues and is_kept
         handed_back = (Hop(*call) for call in calls("returned") if call[0] in old.brokers)
         self.got_back = Counter(h for h in handed_back if returns and event_in(h.message))
         self.returned = self.will_return + self.got_back

@@ -22,9 +22,10 @@ class Broker:
             case Uns(topic, subscriber):
                 self.routes.pop((topic, subscriber), None)
                 self.flood(sender, message)
-            case Pub():
+            case Pub(event):
                 for hop in set(self.routes.values()) - {sender}:
-                    self.forward(hop, message)
+                    behind = {owner for (_, owner), via in self.routes.items() if via == hop}
+                    self.forward(hop, Pub(event, sent_for=tuple(sorted(behind))))
             case Rep(_, subscriber):
                 self.forward(self.next_hop(subscriber), message)
             case Mig(subscriber, previous):
@@ -38,14 +39,13 @@ class Broker:
                     self.forward(sender, Rep(event, subscriber))
 
     def undelivered(self, hop, message):
-        """Queue an event for the subscribers that it should have reached through `hop`."""
+        """Queue an event for the subscribers that it was sent for."""
         match message:
             case Rep(event, subscriber):
                 self.queues[subscriber].append(event)
-            case Pub(event):
-                for (_, subscriber), via in self.routes.items():
-                    if via == hop:
-                        self.queues[subscriber].append(event)
+            case Pub(event, sent_for):
+                for subscriber in sent_for:
+                    self.queues[subscriber].append(event)
 
     def forward(self, hop, message):
         if hop in self.peers | self.clients:

@@ -51,7 +51,6 @@ def test_a_copy_of_the_state_machine_fails_on_a_variant_with_a_bug(tmp_path):
     assert re.search(r"^E .*lost event", run_pytest(suite, "-xk", "long_runs"), re.MULTILINE)
 
 
-@pytest.mark.slow
 def test_the_lockstep_passes_until_the_broker_replays_an_event_twice(tmp_path):
     suite = copied(LOCKSTEP, tmp_path)
     assert "= 1 passed in" in run_pytest(suite)

@@ -469,7 +469,7 @@ def test_the_callers_signal_handler_keeps_its_file(wrap, tmp_path):
     ("code", "exit_code"),
     sample(
         [
-            ("atexit.register(os.remove, OLD)", 0),
+            ("atexit.register(os.remove, OLD)", 3),  # C code gets `os.remove`, which is a doubt
             ("os._exit(0)", 2),
             ("print('x', file=FILE)", 2),
             ("import sqlite3; sqlite3.connect(DB).executescript('drop table t')", 2),

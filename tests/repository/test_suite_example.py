@@ -7,8 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from support.sources import files_in
 
 ROOT = Path(__file__).parents[2]

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple, TypeVar
 
 from roamcheck.checker.counterexamples.wording.display import display_name
+from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.checker.verdicts.verdict import Holds, Unreachable
@@ -28,6 +29,7 @@ GROWTH = 20  # a second search stops at this many times the size of the first
 # But it may always take this many states, which cost a few seconds.
 LEAST_STATES = 100_000
 LEAST_PROGRAM_STATES = 1_000
+LEAST_DEPTH = 500
 # A search that cannot end can only add a counterexample to the doubt. So it gets `GROWTH` times the
 # states of the first search only within this range, and beyond it twice those states.
 BRIEF_STATES = 3_000, 20_000
@@ -51,6 +53,27 @@ def size_limit(first_size: int, system: BuildableNetwork) -> int:
     """Return how many states or steps a second search may take, given those of the first."""
     least = LEAST_STATES if system.runtime.has_cheap_states else LEAST_PROGRAM_STATES
     return max(least, GROWTH * first_size)
+
+
+def limited(
+    options: EngineOptions,
+    first: Sequence[Result],
+    system: BuildableNetwork,
+    states: int | None = None,
+) -> EngineOptions:
+    """Return `options` with the limits of a search that follows the `first` ones.
+
+    The depth is limited too. If a fault lets one queue grow for ever, each level has few states,
+    but ever larger ones. The limit on `states` alone would then allow many minutes and gigabytes.
+    """
+    states = states or size_limit(max(each.stats.states for each in first), system)
+    least = LEAST_DEPTH if system.runtime.has_cheap_states else LEAST_PROGRAM_STATES
+    depth = max(least, GROWTH * max(each.stats.depth for each in first))
+    return replace(
+        options,
+        max_states=min(states, options.max_states or states),
+        max_depth=min(depth, options.max_depth or depth),
+    )
 
 
 def brief_limit(first: Result, trial: Trial, system: NetworkSystem) -> int | None:

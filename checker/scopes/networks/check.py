@@ -13,7 +13,7 @@ from roamcheck.checker.core.diagnosis.run import with_note
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.out_of_time import in_time
 from roamcheck.checker.core.results.result import PropertyResult, Result
-from roamcheck.checker.core.second_search import Trial, size_limit, with_assumptions_tried
+from roamcheck.checker.core.second_search import Trial, limited, with_assumptions_tried
 from roamcheck.checker.core.unstated import Assumption
 from roamcheck.checker.families.networks.findings import GraphFinding
 from roamcheck.checker.families.networks.settings import NetworkHunt
@@ -69,10 +69,7 @@ def check_graph_scopes(
     searched = [cast(NetworkSystem, each.system) for each in parts]
 
     def second_search(trial: Trial) -> Result:
-        most = size_limit(max(each.stats.states for each in parts), system)
-        limits = replace(
-            options, first=True, audit=0, max_states=min(most, options.max_states or most)
-        )
+        limits = limited(replace(options, first=True, audit=0), parts, system)
         settings = vars(replace(system.hunt, selected=tuple(trial.names)))
         hunt = HuntWithout(**settings, assumption=trial.assumption)
         return search_scopes(replace(system, hunt=hunt), limits, progress, lambda _: None)[0]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcheck import ALL, LinkDown, LinkUp, Network, Node, check
+from roamcheck import ALL, Crash, LinkDown, LinkUp, Network, Node, check
 from roamcheck.checker.core import second_search
 from roamcheck.checker.core.check_network import NetworkCheck
 from tests.checker.core import unstated_models as models
@@ -199,6 +199,27 @@ def test_endless_reconnects_get_a_brief_search_and_keep_the_doubt(monkeypatch, m
     assert second_search.PILED_UP in result.warnings[0]
 
 
+class Impatient(Node):
+    def start(self):
+        self.open("server")
+
+    def timers(self):
+        return {"redial": 2}
+
+    def timeout(self, name):
+        self.open("server")
+
+
+def test_dials_that_pile_up_stop_at_a_depth_and_keep_the_doubt(monkeypatch):
+    monkeypatch.setattr(second_search, "GROWTH", 2)
+    monkeypatch.setattr(second_search, "LEAST_DEPTH", 40)
+    nodes = {"server": models.Sessions(True, 1), "phone": Impatient()}
+    keywords = {"transport": "tcp", "latency": 1, "late_accepts": False, "atomic_handlers": True}
+    result = check(Network(nodes, [], [Crash("server")], always=[counted], **keywords))
+    assert (result.exit_code, codes(result)) == (3, ["dropped-dial"])
+    assert "grew too large" in result.warnings[0]
+
+
 class Forgetful(models.Sessions):
     def link_up(self, peer):
         self.count = 1
@@ -217,6 +238,7 @@ def test_bounded_reconnects_get_the_whole_search(monkeypatch, bound):
 
 def test_the_time_limit_covers_the_second_search(monkeypatch):
     monkeypatch.setattr(second_search, "LEAST_STATES", 10**9)
+    monkeypatch.setattr(second_search, "LEAST_DEPTH", 10**9)
     result = check(endless(), seconds=1)
     assert (result.exit_code, result.stats.time_limit) == (3, 1)
 

@@ -1,6 +1,7 @@
 """Small protocols with known bugs and fixes, checked by roamcheck and by the oracle.
 
 In cases/cases.json, `oracle_states` is the count of a separate prototype of the semantics.
+`accept` names the doubts of a case whose verdicts need the defaults, which the oracle assumes.
 """
 
 import json
@@ -40,7 +41,8 @@ def parse(text):
 @pytest.mark.parametrize("case", sample(cases_with("exit"), rows=11, seed=1))
 def test_check_gives_the_expected_result(case, tmp_path):
     form = ["--json", "-"] if "verdicts" in case else []
-    done = roamcheck("check", FOLDER / case["file"], *case["args"], *form, cwd=tmp_path)
+    accept = [f"--accept={code}" for code in case.get("accept", ())]
+    done = roamcheck("check", FOLDER / case["file"], *case["args"], *accept, *form, cwd=tmp_path)
     assert done.returncode in case["exit"], done.stderr
     if "says" in case:
         assert re.search(case["says"], done.stdout + done.stderr)

@@ -131,7 +131,7 @@ FORMS = [
         needs={"--master local-cluster[1,1,1024]": "master conf"},
         values="--master local-cluster[2,1,1024]",
     ),
-    Form("replay TRACE", refused="model protocol set", values="--model NETWORK"),
+    Form("replay TRACE", refused="model set", values="--model NETWORK"),
     Form(
         "replay TRACE --model MODEL",
         "network",
@@ -144,7 +144,7 @@ FORMS = [
     ),
     Form(
         "explore TRACE",
-        refused="protocol world set model",
+        refused="world set model",
         values="--model NETWORK",
         reaches={SERVER: "port"},
     ),
@@ -297,9 +297,13 @@ def test_no_cli_option_is_silently_ignored(stored, form, name, param):
     line = with_last_values(line)
     extended = with_last_values(line + option)
     if name in form.required.split():
-        # Without its model, `replay` only lists the steps.
-        assert call(line).returncode == (3 if line.startswith("replay") else 2)
+        # Without its model, a trace's steps are only listed.
+        assert call(line).returncode == (3 if " TRACE" in line else 2)
         assert call(form.line).returncode in (0, 1)
+    elif name == "protocol" and " TRACE" in line and form.kind == "scenario":
+        done = call(extended)  # the steps are listed with a wrong protocol too
+        assert (done.returncode, done.stderr.count("\n")) == (2, 1)
+        assert "--protocol must be" in done.stderr
     elif name in form.refused.split():
         assert_refused(call(extended), f"--{name}")
     elif name == "debug" and not param.expose_value:

@@ -53,7 +53,7 @@ def edit(kind, path):
             ("check --property delivered --engine reference", 1),
             ("check --property HOLDING --max-states 2", 3),
             (f"{SEARCH} --property delivered", 1),
-            (f"{SEARCH} --property HOLDING", 3),
+            (f"{SEARCH} --property HOLDING", 0),
             (f"{SIMULATE} --property HOLDING", 0),
             (SIMULATE, 1),
             ("probability --property HOLDING", 0),
@@ -75,7 +75,10 @@ def test_toml_and_python_models_give_the_same_json_keys_and_exit_code(line, code
         shapes.append(
             ({*record}, {key for p in record.get("properties", {}).values() for key in p})
         )
-    assert shapes[0] == shapes[1]
+    (keys, of_properties), (network_keys, of_network_properties) = shapes
+    assert of_properties == of_network_properties
+    # Only a network's hunt has graphs, goals and a sampler to report on.
+    assert keys <= network_keys if line.startswith("hunt") else keys == network_keys
 
 
 def test_run_validate_and_replay_give_the_same_json_keys_for_toml_and_python(stored):

@@ -36,6 +36,7 @@ async def ignore_error(error):
 class Client(Program):
     horizon = 10  # excludes the pings, which are counted
     patient = True
+    exits_with_main = False  # an application goes on running after it has subscribed
 
     def __init__(self, overlaps):
         self.overlaps = overlaps

@@ -9,7 +9,7 @@ from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from math import inf
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from roamcheck.model.classes.live import Chooser, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
@@ -25,11 +25,10 @@ from roamcheck.nodes.outcomes import CONNECTION_EVENTS, LATER, HandlerCall
 from roamcheck.nodes.sends import Note, ResetTimer, Send
 from roamcheck.nodes.snapshot import unpack
 
-N = TypeVar("N")
 EVENTS = tuple(name for name in (*METHODS, *ACTION_PARAMETERS) if name not in QUERIES)
 
 
-class Harness(Generic[N]):
+class Harness[N]:
     """A node without a network, whose handlers a unit test can call.
 
         voter = Harness(Voter(), name="v")

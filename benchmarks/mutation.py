@@ -35,12 +35,11 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from types import CodeType, FunctionType, ModuleType
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 import pytest
 from _pytest.runner import runtestprotocol
 
-T = TypeVar("T")
 ROOT = Path(__file__).parent.parent
 MUTMUT = "mutmut==3.10.0"
 TOOLS = ROOT / "build" / "mutmut"  # so that mutmut's dependencies stay out of the environment
@@ -218,7 +217,7 @@ def with_probes(file: str, mutants: Sequence[Mutant]) -> ast.Module:
     return tree
 
 
-def in_fork(function: Callable[[], T], seconds: float | None = None) -> T | None:
+def in_fork[T](function: Callable[[], T], seconds: float | None = None) -> T | None:
     """Return the function's result, or None if its process dies or takes longer than `seconds`."""
     reader, writer = multiprocessing.Pipe(duplex=False)
     pid = os.fork()

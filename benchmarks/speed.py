@@ -179,7 +179,7 @@ def load_rows(path: Path) -> Record:
     """Return the stored row of each case. Raise BenchmarkError if the file has other contents."""
     try:
         return json.loads(path.read_bytes())["cases"] if path.exists() else {}
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         raise BenchmarkError(f"{path}: not a result file of this benchmark") from None
 
 

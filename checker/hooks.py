@@ -10,22 +10,21 @@ This module names none of the checker's types, since the layers above it all imp
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.warning_codes import CodedWarning
 
-T = TypeVar("T")
 OTHER_NODES = "the run was recorded with another kind of nodes"
 
 
 class CheckerHooks(Hooks):
-    def check(self, plain: T) -> T:
+    def check[T](self, plain: T) -> T:
         """Return the class that runs an exhaustive search."""
         return plain
 
-    def check_by_deviations(self, plain: T) -> T:
+    def check_by_deviations[T](self, plain: T) -> T:
         """Return the class that runs `check --deviations`. Raises UsageError if there is none."""
         raise UsageError("--deviations needs a network with a Program; leave the option out")
 
@@ -33,23 +32,23 @@ class CheckerHooks(Hooks):
         """Replay a recorded, unconfirmed run, and return its trace. Raises ReplayMismatch."""
         raise ReplayMismatch(OTHER_NODES)
 
-    def facts(self, plain: T, system: Any) -> T:
+    def facts[T](self, plain: T, system: Any) -> T:
         """Return the settings and assumptions that are printed above the verdicts."""
         return plain
 
-    def lockstep(self, plain: T) -> T:
+    def lockstep[T](self, plain: T) -> T:
         """Return the class that audits a search, by comparing its states with ordinary objects."""
         return plain
 
-    def diagnosis(self, plain: T) -> T:
+    def diagnosis[T](self, plain: T) -> T:
         """Return the object that helps to explain why a search does not end."""
         return plain
 
-    def presenter(self, plain: T) -> T:
+    def presenter[T](self, plain: T) -> T:
         """Return the class that describes trace steps in words."""
         return plain
 
-    def wording(self, plain: T) -> T:
+    def wording[T](self, plain: T) -> T:
         """Return the object that describes how two states of one node differ."""
         return plain
 
@@ -57,7 +56,7 @@ class CheckerHooks(Hooks):
 class NetworkHooks(Hooks):
     """Hooks for a library, such as `pubsub`, that builds a `Network` around the user's nodes."""
 
-    def presenter(self, plain: T) -> T:
+    def presenter[T](self, plain: T) -> T:
         return plain
 
     def assumptions(self, plain: Iterable[str], learned: Any) -> Iterable[str]:

@@ -346,7 +346,7 @@ class Linearizations:
             )
         try:
             result = method(*call.args, **dict(call.kwargs))
-        except (ModelError, MemoryError, RecursionError):  # these say nothing about the order
+        except ModelError, MemoryError, RecursionError:  # these say nothing about the order
             raise
         except Exception as error:
             # A traceback that ends here means that the method's body was never entered.

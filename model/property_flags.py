@@ -5,12 +5,10 @@ Decorators set flags on a property or a move. `HoldsBut` is a result that passes
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeVar
-
-F = TypeVar("F")
+from typing import NamedTuple
 
 
-def needs_rest(func: F) -> F:
+def needs_rest[F](func: F) -> F:
     """Make an `eventually_always` property also fail if the network can never come to rest again.
 
     The network is at rest when nothing is pending and only background timers run.
@@ -19,7 +17,7 @@ def needs_rest(func: F) -> F:
     return func
 
 
-def workload(func: F) -> F:
+def workload[F](func: F) -> F:
     """Mark a function move that gives the protocol work, such as an event to deliver.
 
     A property that `needs_rest` gets a warning if the network can rest only after such a move.
@@ -28,7 +26,7 @@ def workload(func: F) -> F:
     return func
 
 
-def on_request(func: F) -> F:
+def on_request[F](func: F) -> F:
     """Mark a property to be checked only if the user selects it.
 
     A library can thus add a property without making existing models fail.

@@ -2,20 +2,20 @@
 
 from collections.abc import Callable, Iterable
 from types import FrameType
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-_U16: TypeAlias = NDArray[np.uint16]
-_U32: TypeAlias = NDArray[np.uint32]
-_U64: TypeAlias = NDArray[np.uint64]
-_I32: TypeAlias = NDArray[np.int32]
-_I64: TypeAlias = NDArray[np.int64]
-_F64: TypeAlias = NDArray[np.float64]
-_Integers: TypeAlias = NDArray[np.integer[Any]]  # of the width that the kernel declares
-_Bytes: TypeAlias = NDArray[np.uint8] | NDArray[np.bool_]
-_Rows: TypeAlias = NDArray[np.unsignedinteger[Any]]  # of 16 or 32 bits
+type _U16 = NDArray[np.uint16]
+type _U32 = NDArray[np.uint32]
+type _U64 = NDArray[np.uint64]
+type _I32 = NDArray[np.int32]
+type _I64 = NDArray[np.int64]
+type _F64 = NDArray[np.float64]
+type _Integers = NDArray[np.integer[Any]]  # of the width that the kernel declares
+type _Bytes = NDArray[np.uint8] | NDArray[np.bool_]
+type _Rows = NDArray[np.unsignedinteger[Any]]  # of 16 or 32 bits
 
 SOURCE_DIGEST: int
 

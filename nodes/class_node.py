@@ -22,7 +22,7 @@ from types import (
     MemberDescriptorType,
     ModuleType,
 )
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
 
 from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, stored_handler
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
 else:
     Handlers = object
 
-T = TypeVar("T")
 DEFAULT_SECONDS = 1
 NO_EXCEPTION = "no_exception"  # the built-in property that no handler raises
 CONSTRUCTION = ("__init__", "restart")
@@ -99,7 +98,7 @@ class Node(Handlers):
         fields = (f"{name}={value!r}" for name, value in attributes(self).items())
         printer.text(f"{type(self).__name__}({', '.join(fields)})")
 
-    def _construct(
+    def _construct[T](
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
         """Run `__init__`. On a restart, `crashed` has the attributes from before the crash.
@@ -165,7 +164,7 @@ class Node(Handlers):
         if name in effects.running and not hasattr(type(self), "timers"):
             effects.sends.append(ResetTimer(name))
 
-    def choose(self, options: Iterable[T]) -> T:
+    def choose[T](self, options: Iterable[T]) -> T:
         """Return any one of the options. The checker tries them all."""
         effects = handler_effects("choose")
         if effects.event not in MAY_BRANCH:
@@ -265,7 +264,7 @@ class Effects(ABC):
         """Return 1 to pause a program's event loop, so that another input can arrive, or else 0."""
         return self.pick(2)
 
-    def select(self, options: Sequence[T]) -> T:
+    def select[T](self, options: Sequence[T]) -> T:
         """Return the result of `Node.choose`."""
         return options[self.pick(len(options))]
 
@@ -277,7 +276,7 @@ class Effects(ABC):
         """Return a key that orders a set's members in the same way in every process."""
         return canonical(value)
 
-    def unguarded(self, function: Callable[..., T], *arguments: Any) -> T:
+    def unguarded[T](self, function: Callable[..., T], *arguments: Any) -> T:
         """Call one of the checker's own functions, without the purity checks for user code."""
         return function(*arguments)
 
@@ -319,7 +318,7 @@ def handler_effects(method: str, also_allowed: Collection[str] = ()) -> Effects:
     return effects
 
 
-def allocate(kind: type[T]) -> T:
+def allocate[T](kind: type[T]) -> T:
     """Return an instance on which `__init__` has not run."""
     return object.__new__(kind)
 
@@ -387,7 +386,7 @@ def require_plain_method(effects: Effects, result: object) -> None:
         effects.refuse("is a generator or `async def`: write a plain method, and use self.choose")
 
 
-def with_effects(effects: Effects, event: str, function: Callable[..., T], *arguments: Any) -> T:
+def with_effects[T](effects: Effects, event: str, function: Callable[..., T], *arguments: Any) -> T:
     """Return `function(*arguments)`, with its sends and timers recorded in `effects`.
 
     If `effects.refuse` was called, raises ModelError, even if the function caught that error.

@@ -87,7 +87,7 @@ def fits_handler(function: Any, event: str, is_bound: bool = False) -> bool:
         handler = HandlerCall("", event, arguments).bind(function)
         # A decorator may supply or consume arguments, so the outermost signature decides.
         signature(handler, follow_wrapped=False).bind(*arguments)
-    except (TypeError, ValueError):  # ValueError: a built-in without a signature
+    except TypeError, ValueError:  # ValueError: a built-in without a signature
         return False
     return True
 

@@ -13,15 +13,13 @@ import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cache, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from logging import LogRecord
 
     from .secret_spellings import SpellingIndex
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 # Spark's words, and some more that are usual for variables.
 WORDS = "secret|passw(?:or)?d|passphrase|token(?!i[sz])|(?:access|account|api|private)[._-]?key"
@@ -127,7 +125,7 @@ def masked(text: str) -> str:
 def is_json_object(text: str) -> bool:
     try:
         return isinstance(json.loads(text), dict)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
 
 
@@ -142,7 +140,7 @@ class Verbatim(str):
     """A text that `masked_data` leaves alone, since a search continues from its exact contents."""
 
 
-def masked_data(value: T, kept: Collection[str] = ()) -> T:
+def masked_data[T](value: T, kept: Collection[str] = ()) -> T:
     """Return nested dicts and lists with their strings masked, except under the keys in `kept`."""
 
     def copy(item: Any) -> Any:
@@ -155,7 +153,7 @@ def masked_data(value: T, kept: Collection[str] = ()) -> T:
     return copy(value) if SECRETS.current().names else value
 
 
-def masking(function: Callable[P, T]) -> Callable[P, T]:
+def masking[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Decorate a function, such as a `__repr__`, so that the text or data it returns is masked."""
 
     @wraps(function)

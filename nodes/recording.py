@@ -18,7 +18,7 @@ from functools import cache
 from math import inf
 from opcode import opmap
 from types import CodeType, FrameType, FunctionType
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 from weakref import WeakSet
 
 from roamcheck import native
@@ -30,7 +30,6 @@ if native.is_built():
 if TYPE_CHECKING:
     from _typeshed import TraceFunction
 
-T = TypeVar("T")
 MONITORING: Any = getattr(sys, "monitoring", None)
 # The tool IDs of `sys.monitoring` that are not reserved for debuggers, coverage and the like.
 UNRESERVED_TOOLS = (3, 4)
@@ -177,7 +176,7 @@ def on_line(code: CodeType, line: int) -> object:
     return None if any(watch and line in watch.groups for watch in watches) else MONITORING.DISABLE
 
 
-def recorded(recorder: Recorder | None, function: Callable[..., T], *args: Any) -> T:
+def recorded[T](recorder: Recorder | None, function: Callable[..., T], *args: Any) -> T:
     """Call a function, and let `recorder` record the handlers that it runs."""
     if recorder and recorder.watches and not (recorder.uses_settrace or recorder.monitored):
         recorder.start_monitoring()
@@ -189,7 +188,7 @@ def recorded(recorder: Recorder | None, function: Callable[..., T], *args: Any) 
         ACTIVE.value = outer
 
 
-def traced(function: Callable[..., T], *args: Any) -> T:
+def traced[T](function: Callable[..., T], *args: Any) -> T:
     """Call a function that runs a handler, under `sys.settrace` if monitoring is unavailable."""
     recorder = ACTIVE.value
     if recorder is None or not (recorder.uses_settrace and recorder.watches):
@@ -234,7 +233,7 @@ def is_own_tracer(tracer: object) -> bool:
     return module.startswith("roamcheck.")
 
 
-def untraced(function: Callable[..., T], *args: Any) -> T:
+def untraced[T](function: Callable[..., T], *args: Any) -> T:
     """Call checker code from inside a handler, with the profile hook (`sys.setprofile`) off.
 
     That hook watches handlers for side effects. It should neither see nor slow down the checker.

@@ -111,7 +111,7 @@ def parse(
         raise ConditionError(f"write a condition, such as {example_condition(nodes)}")
     try:
         condition = Condition(parse_expression(text.strip(), nodes))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
     condition(nodes)
     others = iter(nearby)
@@ -222,7 +222,7 @@ class Condition:
                 if isinstance(right, SETS) and isinstance(first, ast.List | ast.Tuple):
                     left = frozenset(left)
             result = bool(COMPARISONS[type(comparison)](left, right))
-        except (TypeError, ValueError, RecursionError):
+        except TypeError, ValueError, RecursionError:
             if left is not None and right is not None and link not in self.errors:
                 self.errors[link] = ConditionError(
                     f"cannot compare {brief(left)} with {brief(right)}"

@@ -31,7 +31,6 @@ from roamcheck.checker.core.results.replay import (
     with_violation,
 )
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.core.system import T
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.counterexamples.traces.execution import execute_step
 from roamcheck.checker.counterexamples.traces.outlook import LIVENESS_KINDS, SUPPORTED_KINDS
@@ -196,7 +195,7 @@ class Explorer:
         # A `leads_to` property depends on the path, so it has no look-ahead, but can be judged.
         self.responses = [p.name for p in model.properties if p.kind is PropertyKind.LEADS_TO]
 
-    def respond(
+    def respond[T](
         self, render: Callable[[Execution, str], T], address: Execution, selected: str
     ) -> T:
         """Return what `render` gives for the execution in a URL, rebuilding the model if needed.

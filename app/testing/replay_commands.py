@@ -34,7 +34,7 @@ def spare_folder(config: pytest.Config) -> Path:
     if SPARE_FOLDER not in config.stash:
         try:
             folder = config.cache.mkdir("roamcheck")
-        except (AttributeError, OSError):  # the cache is turned off, or read-only
+        except AttributeError, OSError:  # the cache is turned off, or read-only
             folder = Path(tempfile.mkdtemp(prefix="roamcheck-traces-"))
         config.stash[SPARE_FOLDER] = folder
     return config.stash[SPARE_FOLDER]

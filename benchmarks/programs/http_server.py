@@ -16,5 +16,5 @@ class Server(Program):
             while True:
                 path = (await reader.readuntil(b"\r\n\r\n")).split()[1]
                 writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(path), path))
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             writer.close()

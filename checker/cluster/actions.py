@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from time import monotonic, sleep
-from typing import Any, Generic, TypeVar
+from typing import Any
 from uuid import uuid4
 
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
@@ -26,7 +26,6 @@ from .failures import ShippingError, SparkJobError, translate_spark_error
 from .session import is_connect, substituted_property
 
 LOG = logging.getLogger("roamcheck")
-T = TypeVar("T")
 
 POLL_SECONDS = 0.2
 CANCEL_TIMEOUT = 15  # seconds
@@ -169,7 +168,7 @@ class ConnectJobs:
         self.session.interruptTag(self.tag)
 
 
-class Action(Generic[T]):
+class Action[T]:
     """A Spark action that runs in a thread of its own. Start it while interrupts are deferred."""
 
     def __init__(
@@ -218,7 +217,7 @@ def cancel_all(actions: Collection[Action[Any]]) -> None:
         running[0].thread.join(POLL_SECONDS)
 
 
-def run_with_progress(
+def run_with_progress[T](
     session: Any,
     action: Callable[[], T],
     on_progress: Callable[[TaskProgress], object] | None = None,

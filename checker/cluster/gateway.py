@@ -121,7 +121,7 @@ def java_version(*java: str) -> int | None:
     """Return the major version of a Java executable, or None if it fails with these options."""
     try:
         process = subprocess.run([*java, "-version"], capture_output=True, text=True, timeout=20)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     # Java 8 and older report their version as "1.8".
     version = re.search(r'version "(?:1\.)?(\d+)', process.stderr + process.stdout)

@@ -11,7 +11,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import ClassVar, TypeAlias
+from typing import ClassVar
 
 from roamcheck.checker.engines import auto, reference
 from roamcheck.checker.engines.context import SearchContext
@@ -23,8 +23,8 @@ from roamcheck.nodes.errors import UsageError
 
 from .system import ModelBuilder
 
-Observer: TypeAlias = Callable[[Progress], None]
-Explore: TypeAlias = Callable[..., Exploration]
+type Observer = Callable[[Progress], None]
+type Explore = Callable[..., Exploration]
 
 
 class Engine(ABC):

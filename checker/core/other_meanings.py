@@ -31,7 +31,7 @@ def compared(result: Result, meaning: OtherMeaning, first: Check, kind: type[Che
         second = kind(meaning.system.builder(), first.engine, options).run()
     except KeyboardInterrupt as cause:
         return stopped_by(result, cause)
-    except (MemoryError, RoamcheckError):  # ignore: the user may never have meant this model
+    except MemoryError, RoamcheckError:  # ignore: the user may never have meant this model
         pass
     else:
         if second.stats.interrupted:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from roamcheck.model.compiler.predicates.properties import function_label
 
-PropertyName: TypeAlias = str | Callable[..., Any]  # a name, or the property's function
+type PropertyName = str | Callable[..., Any]  # a name, or the property's function
 
 
 class FunctionName(str):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.support.options import EngineOptions
@@ -37,8 +37,6 @@ PILED_UP = (
     "the search for that cannot end, since connections whose end nobody has noticed pile up;"
     " capacity=2 bounds them"
 )
-
-R = TypeVar("R", bound=Result)
 
 
 class Trial(NamedTuple):
@@ -88,7 +86,7 @@ def brief_limit(first: Result, trial: Trial, system: NetworkSystem) -> int | Non
     return max(least, min(GROWTH * first.stats.states, most), 2 * first.stats.states)
 
 
-def with_assumptions_tried(
+def with_assumptions_tried[R: Result](
     result: R,
     searched: Sequence[BuildableNetwork],
     gate: Gate,
@@ -136,7 +134,7 @@ def is_accepted(trial: Trial, gate: Gate) -> bool:
     return trial.assumption.code in gate.accept
 
 
-def tried(result: R, trial: Trial, search: Callable[[Trial], Result], gate: Gate) -> R:
+def tried[R: Result](result: R, trial: Trial, search: Callable[[Trial], Result], gate: Gate) -> R:
     """Run one second search, and return `result` with what follows from it."""
     assumption = trial.assumption
     try:
@@ -187,14 +185,14 @@ def why_undecided(second: Result, name: str) -> str:
     return "the search for that grew too large, and was stopped"
 
 
-def unsettled(result: R, trial: Trial, why: str) -> R:
+def unsettled[R: Result](result: R, trial: Trial, why: str) -> R:
     """Return `result` with the doubt that stays if a second search has decided nothing."""
     # A sign says where the search relied on the assumption, and what to write.
     doubts = [sign.reworded(f"{sign} ({why})") for sign in trial.signs]
     return replacing(result, trial, doubts or [trial.assumption.untried(why)])
 
 
-def replacing(result: R, trial: Trial, doubts: Sequence[CodedWarning]) -> R:
+def replacing[R: Result](result: R, trial: Trial, doubts: Sequence[CodedWarning]) -> R:
     """Return `result` with `doubts` in place of the trial's signs."""
     kept = (each for each in result.warnings if each not in trial.signs)
     return replace(result, warnings=(*kept, *doubts))

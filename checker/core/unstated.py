@@ -8,7 +8,7 @@ failure that needs that fault is a doubt. Writing the keyword, with any value, s
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any, NamedTuple, Protocol, Self, TypeVar
+from typing import Any, NamedTuple, Protocol, Self
 
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.faults.registry import plain_nodes
@@ -21,9 +21,6 @@ class Changeable(Protocol):
     """The part of `NetworkSystem` that this module needs."""
 
     def trying(self, changes: Mapping[str, Any]) -> Self: ...
-
-
-S = TypeVar("S", bound=Changeable)
 
 
 class Assumption(NamedTuple):
@@ -66,7 +63,7 @@ class Assumption(NamedTuple):
             return {self.keyword: dict.fromkeys(sorted(nodes), self.dropping)}
         return {self.keyword: self.dropping}
 
-    def dropped_from(self, system: S, nodes: Collection[str] = ()) -> S:
+    def dropped_from[S: Changeable](self, system: S, nodes: Collection[str] = ()) -> S:
         """Return the system with the fault allowed. Its saved traces replay on the user's file."""
         return system.trying(self.changes(nodes))
 

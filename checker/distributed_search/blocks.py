@@ -133,7 +133,7 @@ def block_from_columns(columns: Mapping[str, Any]) -> Block:
             or len(shared_counts) != len(widths)
         ):
             raise ValueError
-        words = words.reshape(len(fingerprints), packing_for(widths).words)
+        rows = words.reshape(len(fingerprints), packing_for(widths).words)
     except ValueError:
         raise CorruptDataError(
             "corrupt block: its column lengths do not match its state count"
@@ -142,7 +142,7 @@ def block_from_columns(columns: Mapping[str, Any]) -> Block:
         fingerprints=fingerprints,
         labels=labels,
         flags=flags,
-        words=words,
+        words=rows,
         widths=widths,
         shared_counts=shared_counts,
         extra_values=unpack_values(bytes(columns["extra"])),

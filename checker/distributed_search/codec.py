@@ -63,7 +63,7 @@ class ValueCodec:
         except ModelError:  # its message is more specific than the one below
             raise
         # These all mean that the value cannot be copied, which is reported below.
-        except (TypeError, ValueError, RecursionError, UnsupportedState, CorruptDataError):
+        except TypeError, ValueError, RecursionError, UnsupportedState, CorruptDataError:
             pass
         shown = repr(value.node if isinstance(value, NodeState) else value)[:MAX_SHOWN]
         raise ModelError(

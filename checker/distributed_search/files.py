@@ -85,7 +85,7 @@ def open_parquet(folder: Path, file: FileRef) -> pq.ParquetFile:
             )
     try:
         return pq.ParquetFile(path, page_checksum_verification=True, pre_buffer=False)
-    except (OSError, pa.ArrowException):
+    except OSError, pa.ArrowException:
         raise CorruptDataError(f"{path}: not a valid Parquet file") from None
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from roamcheck.checker.cluster.actions import run_with_progress, task_slots
 from roamcheck.checker.cluster.failures import SparkJobError, package_versions
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     import pyarrow as pa
     from pyspark.sql import DataFrame, SparkSession
 
-T = TypeVar("T")
 
 # Tuning for a session that roamcheck starts. The results do not depend on it.
 SETTINGS = {
@@ -144,7 +143,7 @@ class SparkCluster:
         rows = self._run_interruptibly(lambda: frame().collect())
         return [(json.loads(row["report"]), unpack_values(bytes(row["extra"]))) for row in rows]
 
-    def _run_interruptibly(self, work: Callable[[], T]) -> T:
+    def _run_interruptibly[T](self, work: Callable[[], T]) -> T:
         """Run `work` in a thread and return its result. Raises StoreError, KeyboardInterrupt."""
         try:
             return run_with_progress(self.session, work, lambda _: self._observe())

@@ -7,7 +7,7 @@ One check may run several searches, for example after it rebuilds the model. Thr
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
 
 from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     from .normal_form import NormalForm
 
-T = TypeVar("T")
 Row = tuple[int, ...]  # a state, as one value id per slot
 
 
@@ -26,13 +25,13 @@ class Cache:
     def __init__(self) -> None:
         self.objects: dict[type, object] = {}
 
-    def get(self, kind: type[T]) -> T | None:
+    def get[T](self, kind: type[T]) -> T | None:
         return cast("T | None", self.objects.get(kind))
 
-    def pop(self, kind: type[T]) -> T | None:
+    def pop[T](self, kind: type[T]) -> T | None:
         return cast("T | None", self.objects.pop(kind, None))
 
-    def put(self, value: T) -> T:
+    def put[T](self, value: T) -> T:
         """Keep `value` in place of any other of its class, and return it."""
         self.objects[type(value)] = value
         return value
@@ -44,7 +43,7 @@ class Cache:
 class NoCache(Cache):
     """Keeps nothing, so that a search's memory is freed when it ends."""
 
-    def put(self, value: T) -> T:
+    def put[T](self, value: T) -> T:
         return value
 
 

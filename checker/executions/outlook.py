@@ -55,7 +55,7 @@ class Lookahead(OutlookSearch[StateNode]):
         """Return the outlook from a state, or None if the bounded search cannot decide it."""
         try:
             outlook = self.explore(state, set())
-        except (HandlerRaised, RebuildModel):
+        except HandlerRaised, RebuildModel:
             return None
         if outlook is None or outlook.violation_distance is not None:
             return outlook

@@ -273,7 +273,7 @@ class _Shrinker:
     def _successors(self, node: StateNode) -> list[tuple[int, StateNode]]:
         try:
             return self.graph.choices(node)
-        except (HandlerRaised, RebuildModel):
+        except HandlerRaised, RebuildModel:
             return []
 
 

@@ -11,7 +11,7 @@ from collections.abc import Hashable, Iterable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, Self, TypeVar
+from typing import Any, NamedTuple, Self, override
 
 from roamcheck.checker.core.results.result import Discovery, PropertyResult, Result
 from roamcheck.checker.counterexamples.traces.trace import Trace
@@ -19,7 +19,6 @@ from roamcheck.checker.counterexamples.wording.display import display_name
 from roamcheck.checker.support.facts import Coverage, Fact
 from roamcheck.checker.support.text import plural, wrap_lines
 from roamcheck.checker.support.winding_up import confirming
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
 
 from .cause_wording import cause_sentence
@@ -191,11 +190,7 @@ class Finding(ABC):
         }
 
 
-R = TypeVar("R", bound=HuntRun)
-F = TypeVar("F", bound=Finding)
-
-
-class Examiner(ABC, Generic[R, F]):
+class Examiner[R: HuntRun, F: Finding](ABC):
     """Turns failing runs into findings, whoever has chosen their steps."""
 
     # Whether shrinking may turn a run with a proven cycle into a run that is merely suspected.
@@ -233,7 +228,7 @@ class Examiner(ABC, Generic[R, F]):
         return replace(finding, seed=seed, discovery=discovery, found_size=self.size(run))
 
 
-def best_finding(findings: Iterable[F], name: str) -> F | None:
+def best_finding[F: Finding](findings: Iterable[F], name: str) -> F | None:
     """Return a finding for the property `name`.
 
     Prefer a confirmed violation, and then a finding that was shrunk for this property.

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Generic
+from typing import Any
 
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.counterexamples.wording.display import display_name
@@ -16,7 +16,7 @@ from roamcheck.checker.support.facts import Fact, as_coverage, as_fact, coverage
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.ending import Ending, Word
 
-from .findings import F, FindingFiles, best_finding
+from .findings import Finding, FindingFiles, best_finding
 from .samples import Sample
 
 MAX_NAMED_SEEDS = 6  # the JSON has all
@@ -31,7 +31,7 @@ def unexamined_text(seeds: Sequence[int]) -> str:
 
 
 @dataclass(frozen=True, repr=False, kw_only=True)
-class SeedResult(Result, Generic[F]):
+class SeedResult[F: Finding](Result):
     """The result of a hunt. `result[name]` has the verdict of that property's best finding.
 
     Attributes:

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 import networkx as nx
 
 Graph = dict[str, list[str]]  # the sorted neighbours of each node; a link is listed at both ends
-T = TypeVar("T")
 Link = tuple[str, str]
 MAX_GIVEN_NODES = 5_000  # community meshes have a few thousand
 
@@ -26,7 +24,7 @@ def literal(graph: nx.Graph[str]) -> Graph:
     return {name: sorted(graph[name]) for name in sorted(graph)}
 
 
-def named(graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
+def named[T](graph: nx.Graph[T], names: Mapping[T, str]) -> Graph:
     """Convert a networkx graph to a sorted `Graph`, renaming its nodes by `names`."""
     return dict(sorted((names[u], sorted(names[v] for v in graph[u])) for u in graph))
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import networkx as nx
 
@@ -17,8 +17,6 @@ from roamcheck.checker.support.halving import blocks
 
 from .adjacency import Graph, Link, dead_ends, editable, links_of, literal, named, node_names
 from .topology import Topology
-
-T = TypeVar("T")
 
 
 class Edited(NamedTuple):
@@ -116,7 +114,7 @@ def renumbered(graph: nx.Graph[str]) -> Edited:
     return Edited(named(graph, names), names)
 
 
-def each(current: Callable[[], Sequence[T]]) -> Iterator[T]:
+def each[T](current: Callable[[], Sequence[T]]) -> Iterator[T]:
     """Yield the items of `current()` from last to first. The list may shrink between items."""
     for k in reversed(range(len(current()))):
         yield from current()[k : k + 1]

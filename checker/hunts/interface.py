@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Iterable, Sequence
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 
-from roamcheck.checker.families.findings import Examiner, F, R
+from roamcheck.checker.families.findings import Examiner, Finding, HuntRun
 from roamcheck.checker.hunts.totals import RunFacts
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.warning_codes import CodedWarning
@@ -21,12 +21,12 @@ from roamcheck.nodes.warning_codes import CodedWarning
 SHRUNK_PER_KIND = 8
 
 
-class SiftedRun(NamedTuple, Generic[R]):
+class SiftedRun[R: HuntRun](NamedTuple):
     run: R  # without the failures that `--regressions` sets aside
     is_cut_short: bool  # whether any failure, even one set aside, ended the run
 
 
-class SeedHunter(Examiner[R, F]):
+class SeedHunter[R: HuntRun, F: Finding](Examiner[R, F]):
     """Runs, shrinks and confirms seeds. A seed's result is the same in any process and order."""
 
     shrunk_per_kind = SHRUNK_PER_KIND

@@ -33,7 +33,7 @@ class Ladder(ABC):
         self.steps = self.climb()
 
     @abstractmethod
-    def climb(self) -> Generator[None, None, None]:
+    def climb(self) -> Generator[None]:
         """Search the scopes, and yield at each point where the random runs may take a turn."""
 
     def advance(self) -> None:

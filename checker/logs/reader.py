@@ -182,7 +182,7 @@ def is_cut_off(line: bytes) -> bool:
         # If the line begins with a whole JSON value, this succeeds, and the line must not be
         # skipped.
         json.JSONDecoder().raw_decode(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text[:1] in ("{", "")
     return False
 

@@ -8,7 +8,6 @@ sets of states to reach or to avoid.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from typing import TypeAlias
 
 import numpy as np
 
@@ -22,7 +21,7 @@ from .objectives import Objective, Objectives
 from .reachability import Reachability, SolveInterrupted
 from .result import PropertyProbability
 
-Solve: TypeAlias = Callable[[Sequence[float], Poll], Interval]
+type Solve = Callable[[Sequence[float], Poll], Interval]
 ZERO = Interval(0.0, 0.0)
 
 

@@ -11,7 +11,6 @@ states that it leads to.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 import numpy as np
 
@@ -21,7 +20,7 @@ from roamcheck.native.extension import iterate_intervals
 from .interval import Interval
 from .mdp import Mdp
 
-Poll: TypeAlias = Callable[[], None]  # called often in slow work; it may raise KeyboardInterrupt
+type Poll = Callable[[], None]  # called often in slow work; it may raise KeyboardInterrupt
 
 # native/kernels/probability.pxi has the same constants.
 ROUNDING = 2.0**-50  # exceeds the relative error of (1 - p) * a + p * b, with outward rounding

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from roamcheck.checker.families.result import SeedResult
 from roamcheck.checker.support.facts import coverage_line, detail
@@ -35,11 +35,8 @@ class AnyScope(Protocol):
     def to_json(self) -> dict[str, Any]: ...
 
 
-S = TypeVar("S", bound=AnyScope)
-
-
 @dataclass
-class SearchedScope(ABC, Generic[S]):
+class SearchedScope[S: AnyScope](ABC):
     scope: S
     why_open: str | None = "the search was interrupted"  # None: the scope is closed
     states: int = 0

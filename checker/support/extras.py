@@ -78,7 +78,7 @@ def source_arguments(distribution: Distribution, extras: str) -> list[str]:
             url = re.sub("^file:///", "file://localhost/", url)
             url = f"{origin['vcs_info']['vcs']}+{url}@{origin['vcs_info']['commit_id']}"
         parts = urlsplit(url)
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return []
     subdirectory = origin.get("subdirectory", "")
     if parts.scheme == "file":

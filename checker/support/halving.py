@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from math import inf
-from typing import TypeVar
 
 MAX_MISSES = 3
 MIN_REPEATS = 12  # this many items of one kind make a burst; a race needs fewer moves in all
@@ -17,10 +16,11 @@ ALIKE_MISSES = 2
 # Steps cost this many times more of the shrinking budget if the run has a burst. Shrinking then
 # gives up sooner, since a burst cannot be made short.
 BURST_COST = 4
-T = TypeVar("T")
 
 
-def blocks(current: Callable[[], Sequence[T]], sampled_above: float = inf) -> Iterator[Sequence[T]]:
+def blocks[T](
+    current: Callable[[], Sequence[T]], sampled_above: float = inf
+) -> Iterator[Sequence[T]]:
     """Yield the halves of `current()`, then its quarters, down to single items.
 
     The caller may delete each block. If the list is longer than `sampled_above`, the next smaller
@@ -46,7 +46,7 @@ def repeated(kinds: Iterable[Hashable]) -> set[Hashable]:
     return {kind for kind, count in Counter(kinds).items() if count >= MIN_REPEATS}
 
 
-def distinct_blocks(
+def distinct_blocks[T](
     current: Callable[[], Sequence[T]], kind_of: Callable[[T], Hashable]
 ) -> Iterator[Sequence[T]]:
     """Yield blocks to delete, like `blocks`, but skip those that resemble recent misses.

@@ -41,7 +41,7 @@ def is_in_effect(seed: int) -> bool:
         import ctypes
 
         key = (ctypes.c_ubyte * len(expected)).in_dll(ctypes.pythonapi, "_Py_HashSecret")
-    except (ImportError, ValueError):  # this build hides the key
+    except ImportError, ValueError:  # this build hides the key
         return not sys.flags.ignore_environment
     return [*key] == expected
 

@@ -19,14 +19,12 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from time import monotonic
-from typing import TypeVar
 
 from roamcheck.nodes.errors import RoamcheckError
 
 from .interrupts import GRACE_SECONDS, THREAD, PolledLimit, exception_setter, raise_in, wake_handler
 from .options import require_seconds
 
-T = TypeVar("T")
 SECONDS_TO_POLL = 2.0  # from the deadline until the first forced stop
 # Seconds from the deadline to a forced stop in `run_in_overtime`, which has no result to lose.
 OVERTIME_TO_POLL = 0.5
@@ -85,7 +83,7 @@ class TimeLimit(PolledLimit):
         self.has_raised = True
         return True
 
-    def run(self, work: Callable[[], T]) -> T:
+    def run[T](self, work: Callable[[], T]) -> T:
         """Return `work()`, which may have been interrupted. Raises TimeLimitReached."""
         if self.seconds is None:
             return work()

@@ -15,7 +15,7 @@ from hashlib import sha256
 from itertools import islice
 from math import inf
 from time import monotonic, time
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from roamcheck.checker.cluster.workspace import with_driver_paths
 from roamcheck.checker.probability.rates import Loss
@@ -28,7 +28,6 @@ from .schema import JobRow, Row
 
 DEFAULT_COST = 0.1  # seconds
 BLOCK_JOBS = 256
-T = TypeVar("T")
 # The `attempt` that marks a row whose shrinking was cut short. `--resume` replaces such a row.
 PROVISIONAL = 0
 
@@ -106,7 +105,7 @@ class Batch:
         return self if self.seeds is None else replace(self, seeds=self.seeds[start:stop])
 
 
-class JobList(Generic[T]):
+class JobList[T]:
     """Jobs or batches, compressed so that a long plan takes little of the driver's memory."""
 
     def __init__(self, jobs: Iterable[T]) -> None:
@@ -129,7 +128,7 @@ class JobList(Generic[T]):
             yield from pickle.loads(zlib.decompress(block))
 
 
-def batched(items: Iterable[T], size: int) -> Iterator[list[T]]:
+def batched[T](items: Iterable[T], size: int) -> Iterator[list[T]]:
     remaining = iter(items)
     while batch := list(islice(remaining, size)):
         yield batch

@@ -17,12 +17,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from types import FunctionType
+from typing import override
 
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_name, module_origin
 from roamcheck.nodes.objects.adapters import FRAMES
 from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, TUPLE, Record, Term, digest
 from roamcheck.nodes.objects.portable import MAX_DEPTH, PROGRAM_FIELDS, Label, Summarizer
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.disk.files import FileIO
 from roamcheck.programs.disk.tree import Inode
 from roamcheck.programs.kinds import OWN_ATTRIBUTES, is_program_class

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from inspect import iscoroutinefunction
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar, override
 
 from roamcheck.checker.support.windows import refuse_on_windows
 from roamcheck.model.network import ALL
@@ -21,7 +21,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import HANDLERS, has_method
 from roamcheck.nodes.runtime import ELAPSE
 from roamcheck.nodes.support.class_caches import class_cache
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING, SPINNING
 
@@ -46,7 +45,6 @@ from .runtime.time.dates import holds_date
 from .runtime.time.decisions import WATCH
 from .runtime.time.stand_ins import with_plain_numbers
 
-T = TypeVar("T")
 MAX_ITERATIONS = 100  # event loop iterations per step; a busy program continues in the next step
 
 
@@ -126,7 +124,7 @@ class Program(Node):
         raise NotImplementedError
 
     @override
-    def _construct(
+    def _construct[T](
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
         """Build the loop, kernel and clock, run the user's `__init__` on them, and read settings.

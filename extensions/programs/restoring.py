@@ -26,7 +26,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast, override
 
 from roamcheck.model.classes import table
 from roamcheck.model.classes.calls import (
@@ -43,7 +43,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, Frozen, digest
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import canonical
 from roamcheck.programs.runtime.precision import precision_of
 

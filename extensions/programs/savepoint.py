@@ -10,14 +10,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from random import Random
 from types import CellType
-from typing import Any
+from typing import Any, override
 
 from roamcheck.model.runtime.containers import CONTAINERS
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .disk.tree import Inode

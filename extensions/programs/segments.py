@@ -5,10 +5,9 @@ Stored traces contain these class and field names, so do not rename them.
 
 from __future__ import annotations
 
-from typing import ClassVar, Literal
+from typing import ClassVar, Literal, override
 
 from roamcheck.nodes.sends import Open
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.support.records import record
 
 Kind = Literal[

@@ -17,13 +17,12 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from itertools import permutations
 from types import CodeType, FrameType
-from typing import Any
+from typing import Any, override
 
 from roamcheck.nodes.analysis.set_usage import called_name, has_real_loggers, is_logging, syntax_at
 from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.sets.blind_uses import only_cancels
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .entropy.draws import RUNNING

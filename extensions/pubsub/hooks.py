@@ -9,14 +9,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field
 from os.path import dirname
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.model.compiler.guards import GuardHooks
 from roamcheck.model.network import kind_of
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.learned import Learned
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 

@@ -7,14 +7,12 @@ report each delivery to the judge, the node that checks what subscribers receive
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Mapping
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import Effects, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.interface import LATER
 
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
 JUDGE = "judge"
 READY = "ready"
 
@@ -43,7 +41,7 @@ def require_done(hook: str, result: object) -> None:
         raise ModelError(f"{hook} cannot return LATER; keep the work in an attribute")
 
 
-def renamable(hook: F) -> F:
+def renamable[F: Callable[..., Any]](hook: F) -> F:
     """Let a hook's positional-only parameters be passed by keyword at run time.
 
     The `/` is there so that type checkers let an override rename the parameters. But a call such as
@@ -183,7 +181,7 @@ class Broker(Participant):
                 " pubsub.Broker maintains; give your own attribute another name"
             )
 
-    def _construct(
+    def _construct[T](
         self, effects: Effects, run_init: Callable[[], T], crashed: Mapping[str, Any] | None
     ) -> T:
         """Run `__init__`. After a crash, also clear the parent and the links.

@@ -55,7 +55,7 @@ class ControlConnection:
         for line in lines:
             try:
                 self.on_line(line)
-            except (ValueError, TypeError, LookupError, AttributeError):
+            except ValueError, TypeError, LookupError, AttributeError:
                 wire.reject("malformed reply; expected `roamcheck serve` with the same model")
 
     def on_line(self, line: bytes) -> None:

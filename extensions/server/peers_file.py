@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from ipaddress import IPv6Address
 from pathlib import Path
 from tomllib import TOMLDecodeError
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.errors import NOT_UTF8, UsageError
 from roamcheck.nodes.support.quoting import printable, show
@@ -17,8 +17,6 @@ Address = tuple[str, int]  # host and port
 EXAMPLE = 'b1 = "127.0.0.1:7001"'
 HOST_NAME = re.compile(r"[\w.-]+")
 
-Parsed = TypeVar("Parsed")
-
 
 def read_addresses(path: str | Path, nodes: Iterable[str]) -> dict[str, Address]:
     """Return the addresses of `nodes`. The file may list others too. Raises UsageError."""
@@ -27,7 +25,7 @@ def read_addresses(path: str | Path, nodes: Iterable[str]) -> dict[str, Address]
     )
 
 
-def read_peers_file(path: str | Path, parse: Callable[[dict[str, Any]], Parsed]) -> Parsed:
+def read_peers_file[Parsed](path: str | Path, parse: Callable[[dict[str, Any]], Parsed]) -> Parsed:
     """Return `parse` of the file's table. Raises UsageError, also if `parse` raises ValueError."""
     try:
         with Path(path).open(encoding="utf-8-sig") as file:

@@ -162,7 +162,7 @@ def error_text(line: bytes) -> str:
     """Return the printable reason in a line that begins with `ERROR_PREFIX`."""
     try:
         return printable(str(parse_json(line)["$error"])[:MAX_REASON_LENGTH])
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return "an unreadable error"
 
 

@@ -14,7 +14,7 @@ from bisect import insort
 from collections.abc import Mapping, Sequence
 from math import floor, inf
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.model.compiler.budget import AT_REST, RENEW, FaultBudget
 from roamcheck.model.compiler.network_layout import NetworkLayout
@@ -26,7 +26,6 @@ from .events import Agenda, EventTable, ScheduledEvent, Timer
 from .queues import QueueKey
 from .timing import DEFAULT_LATENCY, DIGITS, Span, Timing, sample
 
-T = TypeVar("T")
 MAX_SIMULTANEOUS_STEPS = 10_000  # a run in which time stands still is cut off
 
 
@@ -115,7 +114,7 @@ class Scheduler:
             return FaultBudget(layout.net, arguments["budget"]).limit(*place) < ALL
         return step.kind is StepKind.ENVIRONMENT and event not in self.moves_made
 
-    def pick(self, options: Sequence[T]) -> T:
+    def pick[T](self, options: Sequence[T]) -> T:
         return self.rng.choice(options) if len(options) > 1 else options[0]
 
     def after(self, delay: float) -> float:

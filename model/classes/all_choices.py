@@ -7,7 +7,7 @@ handlers make no choice.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.outcomes import HandlerCall
@@ -15,10 +15,8 @@ from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 
 from .calls import MAX_RUNS, Tape, TapedCall
 
-T = TypeVar("T")
 
-
-def all_choices(
+def all_choices[T](
     call: HandlerCall,
     run: Callable[[Tape], tuple[TapedCall, T]],
     first: tuple[TapedCall, T],

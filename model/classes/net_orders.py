@@ -80,7 +80,7 @@ class NetProperty:
         slots = ReadSlots(arguments["net"].values)
         try:
             result = self.call(named, self.make_net(self.compiler, slots), {})
-        except (RebuildModel, MemoryError):
+        except RebuildModel, MemoryError:
             raise
         except Exception:
             # Do not report the exception if dict order may matter: these variants may never occur
@@ -207,7 +207,7 @@ class Evaluation:
                 slots[slot] = VariantSlot(state, slots[slot].links, slots[slot].up)
         try:
             result = prop.call(self.named, prop.make_net(prop.compiler, slots), chosen)
-        except (RebuildModel, MemoryError):
+        except RebuildModel, MemoryError:
             raise
         except Exception:  # includes the KeyError from reading a slot that was not kept
             return False

@@ -69,7 +69,7 @@ def is_nearly_zero(seconds: Any) -> bool:
     """Return whether a number is 0 but for rounding. `time.time()` has steps of 0.24 µs."""
     try:
         return seconds is not False and bool(abs(seconds) <= 1e-6 and seconds * MICROSECONDS <= 0.5)
-    except (TypeError, ValueError, ArithmeticError):
+    except TypeError, ValueError, ArithmeticError:
         return False
 
 

@@ -8,11 +8,10 @@ step is repeated for each *tape*: a tuple that says which outcome to take at eac
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.values.set_order import order_error
 
-T = TypeVar("T")
 MAX_TAPES = 5_000  # per step
 
 
@@ -29,7 +28,7 @@ class LinkOrders:
         self.widths.append(count)
         return self.tape[position] if position < len(self.tape) else 0
 
-    def run(self, step: Callable[..., Iterable[T]], *arguments: Any) -> list[tuple[T, ...]]:
+    def run[T](self, step: Callable[..., Iterable[T]], *arguments: Any) -> list[tuple[T, ...]]:
         """Return the results of `step(*arguments)` under each tape. Raises ModelError."""
         outer = self.tape, self.widths
         tapes: list[tuple[int, ...]] = [()]

@@ -203,7 +203,7 @@ class StartOrders:
                 order = state.order if name in state.order else (*state.order, name)
                 try:
                     successors = self.advance(state._replace(order=order), name)
-                except (HandlerError, ModelError):  # reported only if a real order raises too
+                except HandlerError, ModelError:  # reported only if a real order raises too
                     yield FAILURE, order
                     continue
                 for after in successors:

@@ -80,7 +80,7 @@ def repeats_with_growth(
             raised = {(f, rate, n): (f, rate, n + rate) for f, rate, n in numbers_in(start)}
             is_back = end is not None and is_same(tuple(end), arranged(renumbered(start, raised)))
             return is_back and ledger.is_exact
-    except (RebuildModel, MemoryError):
+    except RebuildModel, MemoryError:
         raise
     except Exception:  # some code accepts only real ints
         return False
@@ -104,7 +104,7 @@ def raises(predicate: Predicate, state: State) -> bool:
     """Return whether a predicate raises, as a goal of `leads_to` may while no trigger waits."""
     try:
         predicate.fails(tuple(state[slot] for slot in predicate.reads))
-    except (RebuildModel, MemoryError):
+    except RebuildModel, MemoryError:
         raise
     except Exception:
         return True

@@ -15,7 +15,7 @@ def parse_rate(text: str, option: str) -> float:
         rate = float(number / 100 if text.endswith("%") else number)
         if 0 < rate <= 1 or not number:  # 1e-400 must not become 0
             return abs(rate)  # not -0.0
-    except (ValueError, ArithmeticError):
+    except ValueError, ArithmeticError:
         pass
     # A shell takes the ">" of an unquoted a->b=0.01 as a redirection, and passes only "a-".
     hint = "; put quotes around a key with ->" if text.endswith("-") else ", such as 0.2 or 20%"

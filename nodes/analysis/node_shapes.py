@@ -11,7 +11,7 @@ from enum import Enum, auto
 from functools import reduce
 from itertools import combinations, pairwise, permutations, product
 from types import CodeType
-from typing import Any, TypeAlias
+from typing import Any
 
 from roamcheck.nodes.support.records import record
 
@@ -77,7 +77,7 @@ class Known:
         return isinstance(other, Known) and self.value is other.value
 
 
-Shape: TypeAlias = Tracked | Marker | Items | Parts | Method | Nested | Known | None
+type Shape = Tracked | Marker | Items | Parts | Method | Nested | Known | None
 METHOD_RESULTS: dict[tuple[str, int], Shape] = {  # by name and number of arguments
     ("keys", 0): None,
     ("values", 0): Items(Tracked.NODE),

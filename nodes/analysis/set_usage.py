@@ -95,7 +95,7 @@ def has_distinct_keys(pairs: Sequence[Any]) -> bool:
     """Return whether `dict(pairs)` has the same entries in every order."""
     try:
         keys = {plain(key) for key, _ in map(tuple.__iter__, map(shallow, pairs))}
-    except (NotPlain, TypeError, ValueError):
+    except NotPlain, TypeError, ValueError:
         return False
     return len(keys) == len(pairs)
 

@@ -9,16 +9,16 @@ import warnings
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from types import CodeType
-from typing import Any, TypeAlias
+from typing import Any
 
 from roamcheck.nodes.support.records import record
 
 from .bytecode import imports
 from .origins import top_level
 
-Def: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
-Definition: TypeAlias = Def | ast.Lambda
-Compiled: TypeAlias = tuple[CodeType, dict[str, Any]]  # a function's code and globals
+Def = ast.FunctionDef | ast.AsyncFunctionDef
+Definition = Def | ast.Lambda
+type Compiled = tuple[CodeType, dict[str, Any]]  # a function's code and globals
 COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
 
 
@@ -89,7 +89,7 @@ def parse(source: str) -> ast.Module:
     try:
         with warnings.catch_warnings(action="ignore"):
             return ast.parse(source)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return ast.Module([], [])
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
 from math import prod
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
@@ -16,7 +16,6 @@ from roamcheck.nodes.values.sets import MAX_PERMUTED
 
 from .built_sets import BuiltOrders
 
-T = TypeVar("T")
 MAX_COMBINATIONS = 150  # of set orders per call; a set of four and a set of three give 144
 # Choices such as `choose` already make a handler run several times. If it runs more often than
 # this, no other set order is tried, since each order would repeat all those runs.
@@ -25,7 +24,7 @@ MAX_RUNS = 1_000  # the total for one call, beyond which the combinations are sa
 BROADCASTS = (Usage.BROADCAST, Usage.SENDING)
 
 
-class Reordering(Generic[T]):
+class Reordering[T]:
     """Runs `call` in many set orders and collects the results. Its exceptions propagate."""
 
     def __init__(
@@ -85,13 +84,13 @@ class Reordering(Generic[T]):
         return max((size for _, _, size in self.loops), default=0)
 
 
-class Reordered(NamedTuple, Generic[T]):
+class Reordered[T](NamedTuple):
     results: Sequence[T]
     doubted: set[str]  # source lines where order mattered, but not all orders are explored
     unsettled: set[str]  # source lines where not all orders were run, and no difference was seen
 
 
-def in_built_orders(
+def in_built_orders[T](
     call: Callable[[BuiltOrders], Sequence[T]],
     key: Callable[[T], Hashable],
     seen: BuiltOrders,

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from enum import IntEnum
 from math import lcm
 from types import CodeType, FrameType
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.counting import COUNTING
@@ -23,7 +23,6 @@ from roamcheck.nodes.recording import untraced
 from .number import Number, number_at
 from .watching import OperandWatch, holds_probe, is_generated, may_tell_types
 
-T = TypeVar("T")
 # The finest resolution allowed. Each of these limits multiplies the number of states, so a search
 # with higher limits would hardly finish.
 MAX_GAP = 64
@@ -107,7 +106,7 @@ class Ledger:
 
     # ---- calls of the protocol's code ------------------------------------------------------------
 
-    def run(self, function: Callable[..., T], *arguments: Any) -> T:
+    def run[T](self, function: Callable[..., T], *arguments: Any) -> T:
         """Call a handler, a move or a property, and record the needs and refusals that it
         causes.
         """
@@ -127,7 +126,7 @@ class Ledger:
                 self.refused[text] = None
             self.is_running, self.texts = outer
 
-    def run_scanned(self, scan: Scan, function: Callable[..., T], *arguments: Any) -> T:
+    def run_scanned[T](self, scan: Scan, function: Callable[..., T], *arguments: Any) -> T:
         """Call `function` through `run`, and then inspect `scan` for code that may test types.
 
         `scan` lists the code that the call can reach, and grows as that code runs.

@@ -15,7 +15,7 @@ import operator
 import sys
 from collections.abc import Callable
 from numbers import Number as Numeric
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.analysis.plain_values import SCALARS
@@ -25,8 +25,8 @@ from roamcheck.nodes.values.identity import encoders
 
 from .texts import is_only_shown
 
-Point: TypeAlias = tuple[str, int, int]  # family, tier, least value
-Test: TypeAlias = Callable[[Any, Any], Any]
+type Point = tuple[str, int, int]  # family, tier, least value
+type Test = Callable[[Any, Any], Any]
 OPEN_HASH = 0x5EC_0DE  # arbitrary; all open Numbers share it, so that a table compares them
 # The checker's modules that put keys into the protocol's own sets and dicts.
 TABLE_BUILDERS = (".thawing", ".rewriting", ".sets", ".set_orders")

@@ -19,7 +19,7 @@ from functools import _lru_cache_wrapper, lru_cache, partial
 from itertools import pairwise, permutations
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType
 from types import MethodWrapperType as SlotMethod
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
 from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
@@ -33,7 +33,6 @@ from . import tables
 from .number import Number
 from .rewriting import NOT_DATA, holds_number, parts_of
 
-T = TypeVar("T")
 # The names of the probes, keyed by `id`, since an operand may not be hashable.
 PROBES = {
     id(probe): probe.__name__
@@ -100,7 +99,7 @@ class OperandWatch:
         self.tracers: dict[int, tuple[CodeType, Any]] = {}  # by the address of the code
         self.caches: set[Any] = set()
 
-    def run(self, function: Callable[..., T], *arguments: Any) -> T:
+    def run[T](self, function: Callable[..., T], *arguments: Any) -> T:
         previous = sys.gettrace()
         tracer = self.trace_call
         sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions

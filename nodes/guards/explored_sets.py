@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from functools import cached_property
 from types import CodeType
+from typing import override
 
 from roamcheck.nodes.analysis.origins import location
 from roamcheck.nodes.analysis.syntax_trees import callable_name
@@ -19,7 +20,6 @@ from roamcheck.nodes.guards.holes import OWN_SET, Scope
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.set_slots import diverted_iterations
 from roamcheck.nodes.handlers import HANDLERS, QUERIES
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.set_order import SOME_ORDERS
 from roamcheck.nodes.warning_codes import CodedWarning
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
 from io import StringIO
 from types import CellType, FunctionType, MethodType, ModuleType, SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck import native
 from roamcheck.nodes.analysis.origins import (
@@ -44,7 +44,6 @@ from .watches import GlobalsWatch, Watch, touched
 if native.is_built():
     from roamcheck.native import extension
 
-T = TypeVar("T")
 # How many initial calls run under the profile hook even if the code looks pure. Later calls do so
 # at intervals. This catches code that the static scan missed.
 FIRST_SAMPLES = 32
@@ -138,7 +137,7 @@ class FunctionGuards(Guards):
     def compare(self, where: object) -> None:
         self.require_unchanged(self.shared.frequent, where)
 
-    def call(
+    def call[T](
         self, where: object, key: Callable[[T], object], function: Callable[..., T], *arguments: Any
     ) -> T:
         """Return `function(*arguments)`. Raises ModelError if it has a hidden dependency.
@@ -177,7 +176,7 @@ class FunctionGuards(Guards):
                 self.refuse_dependency(where, [self.trial])
         return result
 
-    def repeat(self, function: Callable[..., T], arguments: tuple[Any, ...]) -> T:
+    def repeat[T](self, function: Callable[..., T], arguments: tuple[Any, ...]) -> T:
         token = ACTIVE.set(self)
         try:
             return function(*arguments)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, override
 
 from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, function_key
@@ -31,7 +31,6 @@ from roamcheck.nodes.analysis.syntax_trees import (
     callable_name,
 )
 from roamcheck.nodes.support.inspection import is_a, stored_attribute
-from roamcheck.nodes.support.overriding import override
 
 from .printed import OutputFlow
 

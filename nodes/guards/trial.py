@@ -43,7 +43,7 @@ class Record(NamedTuple):
     def is_repeatable(self) -> bool:
         try:
             return self.key(self.repeat()) == self.key(self.result)
-        except (RebuildModel, MemoryError):
+        except RebuildModel, MemoryError:
             raise
         except Exception:
             return False

@@ -27,7 +27,7 @@ from types import (
     MemberDescriptorType,
     ModuleType,
 )
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from roamcheck import native
 from roamcheck.nodes.objects.adapters import is_sealed_iterator
@@ -61,7 +61,7 @@ INTERPRETER_CACHES = frozenset(
 # networkx compiles each decorated function on first use, and marks it with `__argmap__`.
 LAZY_DECORATORS = ("networkx.utils.decorators", "networkx.utils.backends")
 
-Change: TypeAlias = tuple[str, str]  # a path, and "old → new"
+type Change = tuple[str, str]  # a path, and "old → new"
 
 
 class Shape(IntEnum):
@@ -460,5 +460,5 @@ def native_watch(path: str, value: Any, base: Any) -> Watch:
         return Watch(path, value, lambda _: (), hidden)
     try:
         return Watch(path, value, read_buffer, hidden)
-    except (TypeError, ValueError):  # it is not a buffer
+    except TypeError, ValueError:  # it is not a buffer
         return Watch(path, value, read_opaque, hidden)

@@ -25,11 +25,11 @@ from collections.abc import Iterable, Iterator
 from hashlib import blake2b
 from struct import Struct
 from types import NoneType
-from typing import Any, TypeAlias
+from typing import Any
 
-Form: TypeAlias = tuple[Any, ...]
-Record: TypeAlias = tuple[Any, ...]
-Term: TypeAlias = Any
+type Form = tuple[Any, ...]
+type Record = tuple[Any, ...]
+type Term = Any
 
 ATOMS = frozenset({NoneType, str, int, bytes})
 # The tags of terms.

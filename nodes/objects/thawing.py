@@ -61,7 +61,7 @@ def thaw(
     """
     try:
         return FastThawer(form, references, sets).run()
-    except (UnsupportedState, MemoryError):
+    except UnsupportedState, MemoryError:
         raise
     except Exception as error:  # from a C constructor or the user's __hash__
         reason = f"an object that cannot be rebuilt ({type(error).__name__}: {error})"

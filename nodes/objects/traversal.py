@@ -227,7 +227,7 @@ class Freezer:
         try:
             attributes = self.attributes(value, layout) if layout.has_dict or layout.slots else None
             parts = adapter.read(value) if adapter.read else None
-        except (MemoryError, RecursionError):
+        except MemoryError, RecursionError:
             raise
         except Exception as error:  # a C type may refuse in any way
             return self.unreadable_record(layout.kind, name, error)

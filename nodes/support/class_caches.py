@@ -10,15 +10,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, TypeVar, cast
-
-Function = TypeVar("Function", bound=Callable[..., Any])
+from typing import Any, cast
 
 MAX_ENTRIES = 4096
 _cleaners: list[Callable[[], None]] = []
 
 
-def class_cache(function: Function) -> Function:
+def class_cache[Function: Callable[..., Any]](function: Function) -> Function:
     """Cache a function's results until `forget_classes` is called."""
     cached = lru_cache(MAX_ENTRIES)(function)
     on_forget(cached.cache_clear)

@@ -25,11 +25,10 @@ from types import (
     ModuleType,
     WrapperDescriptorType,
 )
-from typing import Any, TypeGuard, TypeVar, overload
+from typing import Any, TypeGuard, overload
 
 from .class_caches import class_cache
 
-T = TypeVar("T")
 NATIVE_FIELDS = (GetSetDescriptorType, MemberDescriptorType)  # reading them runs no Python code
 ROUTINES = (
     *(FunctionType, MethodType, BuiltinFunctionType, type(cache(len))),
@@ -40,7 +39,7 @@ MISSING = object()
 
 
 @overload
-def is_a(value: object, kinds: Callable[..., T]) -> TypeGuard[T]: ...
+def is_a[T](value: object, kinds: Callable[..., T]) -> TypeGuard[T]: ...
 @overload
 def is_a(value: object, kinds: object) -> TypeGuard[Any]: ...
 def is_a(value: object, kinds: Any) -> bool:

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from threading import local
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class PerThread(local, Generic[T]):
+class PerThread[T](local):
     """A thread-local value, used like a `ContextVar` whose default is None.
 
     A real `ContextVar` would fail in asyncio code. A task copies its context, so it would keep the

@@ -12,14 +12,13 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import MISSING, FrozenInstanceError, dataclass, field, fields
 from reprlib import recursive_repr
-from typing import Any, TypeVar, dataclass_transform
+from typing import Any, dataclass_transform
 
-T = TypeVar("T")
 FROM_FACTORY = object()  # the default of a parameter whose field has a `default_factory`
 
 
 @dataclass_transform(field_specifiers=(field,))
-def record(
+def record[T](
     *,
     frozen: bool = False,
     slots: bool = False,

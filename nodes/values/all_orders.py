@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from functools import partial
-from typing import Any, Generic, NamedTuple
+from typing import Any, NamedTuple
 
 from .identity import MUTABLE, SET, identity, memoize, node_identity
-from .set_order import MAX_CACHED_VIEWS, Enumeration, Schedule, T, convert_sets, order_error
+from .set_order import MAX_CACHED_VIEWS, Enumeration, Schedule, convert_sets, order_error
 from .sets import CHOICE_SETS, PLAIN_SETS
 
 
@@ -27,13 +27,13 @@ cached_view: Callable[[Any], Any] = memoize(
 )
 
 
-class Orders(NamedTuple, Generic[T]):
+class Orders[T](NamedTuple):
     results: list[T]  # one for each order tried, starting with the sorted order
     is_complete: bool
     places: set[str]  # where a set was ordered, as "file:line"
 
 
-def try_orders(
+def try_orders[T](
     call: Callable[[], T], is_broadcast: Callable[[list[T]], bool] | None = None
 ) -> Orders[T]:
     """Return the results of `call` under all set orders, or a sample if there are over MAX_ORDERS.
@@ -61,14 +61,14 @@ def try_orders(
     return Orders(results, enumeration.is_complete, enumeration.places())
 
 
-def results_in_any_order(call: Callable[[], T], first: Schedule) -> Iterator[T]:
+def results_in_any_order[T](call: Callable[[], T], first: Schedule) -> Iterator[T]:
     """Yield the result of `call` under the schedule `first`, and then under every other order."""
     yield first.run(call)
     if first.widths:
         yield from (schedule.run(call) for schedule in Enumeration(first))
 
 
-def call_order_free(
+def call_order_free[T](
     where: str, function: Callable[[Any], T], value: Any, key: Callable[[T], Hashable]
 ) -> T:
     """Return `function(value)`, after trying it under the iteration orders of the sets in `value`.
@@ -82,7 +82,7 @@ def call_order_free(
     return result
 
 
-def single_result(where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
+def single_result[T](where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
     """Return the result of `call`. Raises ModelError if `key(result)` depends on a set's order."""
     results = try_orders(call).results
     if results[1:] and len({*map(key, results)}) > 1:

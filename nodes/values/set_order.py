@@ -8,7 +8,7 @@ each schedule, in depth-first order. Stored traces number the results in that or
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
@@ -29,7 +29,6 @@ from .identity import (
 )
 from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
 
-T = TypeVar("T")
 MAX_ORDERS = 120  # all orders of five members
 MAX_CACHED_VIEWS = 10_000
 SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else use a list"
@@ -64,7 +63,7 @@ class Schedule(SetOrders):
         self.origins: dict[int, tuple[Any, int]] = {}
         self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
 
-    def run(self, call: Callable[[], T]) -> T:
+    def run[T](self, call: Callable[[], T]) -> T:
         """Return `call()`, during which all views iterate as this schedule says."""
         token = ORDERS.set(self)
         try:
@@ -229,7 +228,7 @@ property_views: dict[tuple[str, str], Any] = {}
 on_forget(property_views.clear)
 
 
-def decisive_result(call: Callable[[], T], seeks_true: bool | None) -> T:
+def decisive_result[T](call: Callable[[], T], seeks_true: bool | None) -> T:
     """Evaluate the property `call` under different set orders, and return one result.
 
     If the orders disagree, `seeks_true` chooses the result:

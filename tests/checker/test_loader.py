@@ -117,7 +117,7 @@ def test_model_file_named_like_a_stdlib_module_loads_without_shadowing_it():
     assert hasattr(import_module("queue"), "SimpleQueue")
 
 
-def factory(flag=True, count=1, name="x", limit: "int | None" = None): ...
+def factory(flag=True, count=1, name="x", limit: int | None = None): ...
 
 
 @pytest.mark.parametrize(

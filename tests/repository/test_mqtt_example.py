@@ -109,7 +109,7 @@ class RealEnd:
                     self.send(mosquitto.PINGREQ)
                 while (packet := mosquitto.read_packet(self.connection)) != mosquitto.PINGRESP:
                     packets.append(packet)
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             packets.append(CLOSED)
         return packets
 

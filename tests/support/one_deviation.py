@@ -22,7 +22,7 @@ LONGEST = 10 * SECOND  # of a delay or outage
 
 
 class Packet(NamedTuple):
-    to: "Socket"
+    to: Socket
     kind: str
     data: bytes = b""
 

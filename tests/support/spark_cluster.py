@@ -83,7 +83,7 @@ def processes() -> Iterator[tuple[int, int, str]]:
             try:
                 parent = int((entry / "stat").read_text().rpartition(")")[2].split()[1])
                 yield int(entry.name), parent, (entry / "cmdline").read_text()
-            except (OSError, ValueError):  # the process has exited
+            except OSError, ValueError:  # the process has exited
                 continue
 
 

@@ -79,7 +79,7 @@ def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> lis
             load_graph_scopes(
                 question.target, nodes=SMALL_SCOPE, properties=question.selected, **keywords
             )
-    except (ModelError, UsageError):
+    except ModelError, UsageError:
         return []
     words = ["check", str(question.target), "--nodes", str(SMALL_SCOPE), *hunt_flags(system, {})]
     words += ["--first", "--seconds", "60"]  # the state space may be infinite

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.questions.sweeps import NO_SPARK as NO_SPARK
@@ -14,7 +13,6 @@ from roamcheck.checker.verdicts.ending import Command
 from .common import parse_assignments, reject_unused
 from .flags import flags_of
 
-T = TypeVar("T")
 RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 
 spark_options = flags_of(Sweep, "master", "conf")
@@ -28,7 +26,7 @@ def spark_properties(master: str | None, conf: tuple[str, ...]) -> dict[str, str
 
 
 @contextmanager
-def starting_spark(session: AbstractContextManager[T], *, on_spark: bool) -> Iterator[T]:
+def starting_spark[T](session: AbstractContextManager[T], *, on_spark: bool) -> Iterator[T]:
     """Enter the context `session`, and show a spinner while Spark starts.
 
     `report.status` would show nothing, since it draws only when it is updated.

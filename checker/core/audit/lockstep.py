@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from contextlib import suppress
 from functools import partial
 from operator import is_
-from typing import Any, NamedTuple, NoReturn, TypeVar
+from typing import Any, NamedTuple, NoReturn
 
 from roamcheck.checker.core.live.executor import Executor, Unrepeatable
 from roamcheck.checker.core.live.structure import Comparison, Difference
@@ -26,7 +26,6 @@ from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.model.interface import Model, Property, PropertyKind, Slot, State, Step
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 
-T = TypeVar("T")
 SEED = 0
 MAX_LENGTH = 200  # steps in one execution
 STATE_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, PropertyKind.RUN)
@@ -205,7 +204,7 @@ class Lockstep:
             self.execution.pop()
         return after
 
-    def record(self, index: int | None, step: Callable[[], T]) -> T:
+    def record[T](self, index: int | None, step: Callable[[], T]) -> T:
         try:
             return self.executed("the last step", step)
         finally:
@@ -337,23 +336,23 @@ class Lockstep:
 
     # ---- disagreements ---------------------------------------------------------------------------
 
-    def executed(self, subject: str, function: Callable[[], T]) -> T:
+    def executed[T](self, subject: str, function: Callable[[], T]) -> T:
         """Call the executor's `function`. An exception that the search missed is a mismatch."""
         return self.without_exception(function, lambda text: (subject, text, "raises nothing"))
 
-    def searched(self, subject: str, function: Callable[[], T]) -> T:
+    def searched[T](self, subject: str, function: Callable[[], T]) -> T:
         """Call `function` on the search's side, and report an unexpected exception as a mismatch.
 
         Such an exception can occur in a state that the search never visited.
         """
         return self.without_exception(function, lambda text: (subject, "reaches this state", text))
 
-    def without_exception(
+    def without_exception[T](
         self, function: Callable[[], T], describe: Callable[[str], tuple[str, str, str]]
     ) -> T:
         try:
             return function()
-        except (Inconclusive, Unrepeatable, RebuildModel, MemoryError):
+        except Inconclusive, Unrepeatable, RebuildModel, MemoryError:
             raise
         except Exception as error:
             if isinstance(error, HandlerError) and self.claims.found_exception:

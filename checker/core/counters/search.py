@@ -143,7 +143,7 @@ class CounterSearch:
             if found.interrupted and not ledger.is_exact:
                 raise KeyboardInterrupt
             symbolic.require_exact()
-        except (RebuildModel, MemoryError, UsageError, EngineSetupError):
+        except RebuildModel, MemoryError, UsageError, EngineSetupError:
             raise
         except Exception as error:  # a real bug in the model will raise again with ints
             if is_reporting:

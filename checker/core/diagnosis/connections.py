@@ -24,7 +24,7 @@ def piles_up_connections(system: NetworkSystem) -> bool:
     """
     try:
         return replace(system, merges_dicts=False).with_model(_has_piling_run)
-    except (RoamcheckError, MemoryError):  # the search itself reports an error in the model
+    except RoamcheckError, MemoryError:  # the search itself reports an error in the model
         return False
 
 

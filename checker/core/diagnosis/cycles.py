@@ -236,7 +236,7 @@ class CycleSearch:
         """Leave the block silently if the user's code raises. The real search reports errors."""
         try:
             yield
-        except (RebuildModel, MemoryError, OutOfSteps, OutOfTime):
+        except RebuildModel, MemoryError, OutOfSteps, OutOfTime:
             raise
         except Exception:
             self.has_open_run = True

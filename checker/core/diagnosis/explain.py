@@ -88,7 +88,7 @@ def diagnose(
         return replace(counted, factors=tuple(factors(builder, whole, searched, effort, deadline)))
     except OutOfTime:
         raise
-    except (RoamcheckError, MemoryError):  # an error in a state that the search may never reach
+    except RoamcheckError, MemoryError:  # an error in a state that the search may never reach
         return Diagnosis()
 
 
@@ -97,7 +97,7 @@ def quick_cycle(
 ) -> GrowingCycle | None:
     try:
         return diagnosis_of(system.runtime).quick_cycle(system, deadline, counts_queues)
-    except (RoamcheckError, MemoryError):  # out of time, or an error in the model
+    except RoamcheckError, MemoryError:  # out of time, or an error in the model
         return None
 
 
@@ -119,6 +119,6 @@ def impossible_growth(system: BuildableNetwork) -> Conflict | None:
         replace(system, merges_dicts=False).with_model(execute_growth)
     except ImpossibleTiming as impossible:
         return impossible.conflict
-    except (RoamcheckError, MemoryError):  # an error in a state that the search may never reach
+    except RoamcheckError, MemoryError:  # an error in a state that the search may never reach
         pass
     return None

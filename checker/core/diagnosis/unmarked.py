@@ -103,7 +103,9 @@ def starting_values(node: ast.expr) -> Iterator[ast.expr]:
             parts = [body, orelse]
         case ast.Tuple(items) | ast.List(items) | ast.Dict(_, items) | ast.BoolOp(_, items):
             parts = items
-        case ast.ListComp(item) | ast.DictComp(_, item):
+        case ast.ListComp(item):
             parts = [item]
+        case ast.DictComp(key, entry):
+            parts = [entry or key]  # in `{**d for d in …}`, the key is `d`
     for part in parts:
         yield from starting_values(part)

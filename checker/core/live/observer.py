@@ -246,7 +246,7 @@ class Observer:
         """Return whether a property fails or raises, without asking if it applies to this state."""
         try:
             return self.executor.is_flagged(name, state)
-        except (RebuildModel, MemoryError):
+        except RebuildModel, MemoryError:
             raise
         except Exception:
             return True

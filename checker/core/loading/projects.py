@@ -276,7 +276,7 @@ def model_errors(target: object) -> Iterator[None]:
     """Turn an exception from importing or building a model into a ModelError."""
     try:
         yield
-    except (RoamcheckError, MemoryError):
+    except RoamcheckError, MemoryError:
         raise
     except SyntaxError as error:
         line = (error.text or "").strip()
@@ -331,7 +331,7 @@ def find_module(name: str, search_path: Sequence[str]) -> ModuleSpec | None:
     if spec is None:  # an editable install may have its own finder
         try:
             spec = importlib.util.find_spec(top)
-        except (ImportError, ValueError):
+        except ImportError, ValueError:
             return None
     for part in parts:
         if spec is None or spec.submodule_search_locations is None:
@@ -350,9 +350,9 @@ def import_statements(path: Path) -> list[ast.Import | ast.ImportFrom]:
         queue: list[ast.AST] = [parse(importlib.util.decode_source(source))]
     except FileError as error:
         raise ModelError(str(error)) from None
-    except (SyntaxError, ValueError, LookupError):
+    except SyntaxError, ValueError, LookupError:
         return []  # importing the file reports the error
-    except (RecursionError, MemoryError):  # the parser raises either when its stack is full
+    except RecursionError, MemoryError:  # the parser raises either when its stack is full
         raise ModelError(f"{path}: is too large or nested too deeply; split it") from None
     for node in queue:  # the queue grows during the loop; expressions hold no imports
         queue += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]

@@ -25,7 +25,7 @@ from dataclasses import replace
 from datetime import date, datetime
 from functools import partial
 from types import MemberDescriptorType, ModuleType
-from typing import Any
+from typing import Any, override
 
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.user_code import function_moves, property_functions
@@ -49,7 +49,6 @@ from roamcheck.nodes.support.inspection import (
     own_dict,
     stored_attribute,
 )
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 STAMPER = re.compile(r"\w\.(<lambda>|__post_init__)$")

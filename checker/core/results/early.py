@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from time import monotonic, process_time
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
@@ -38,7 +38,7 @@ class EarlyViolation:
     states: int  # the number of states found by then; 0 if the search did not say
 
 
-ViolationListener: TypeAlias = Callable[[Sequence[EarlyViolation | Unconfirmed]], None]
+type ViolationListener = Callable[[Sequence[EarlyViolation | Unconfirmed]], None]
 
 
 class Announcer:

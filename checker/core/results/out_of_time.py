@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.checker.core.property_names import PropertyName
 from roamcheck.checker.core.system import DESCRIPTION_KEYS, System
@@ -15,8 +15,6 @@ from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.verdict import Holds, Unknown, Unreachable
 
 from .result import PropertyResult, Result
-
-R = TypeVar("R", bound=Result)
 
 
 class NothingDecided(Result):
@@ -76,13 +74,13 @@ def result_in_time(
     return replace(result, stats=stats)
 
 
-def in_time(limit: TimeLimit, search: Callable[[], R]) -> R:
+def in_time[R: Result](limit: TimeLimit, search: Callable[[], R]) -> R:
     """Return the result of `search`, or what it has found in time. Raises TimeLimitReached."""
     result = limit.run(search)
     return partial_verdict(result, limit) if limit.has_stopped else result
 
 
-def partial_verdict(result: R, limit: TimeLimit) -> R:
+def partial_verdict[R: Result](result: R, limit: TimeLimit) -> R:
     """Return the result with its traces, but with each `holds` and `unreachable` withdrawn.
 
     This applies even to a complete search, since a later cross-check that might have refuted those

@@ -31,7 +31,7 @@ class SourceFile:
         try:
             with warnings.catch_warnings(action="ignore"):
                 self.tree = ast.parse("".join(self.lines))
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             self.tree = ast.Module([], [])
         self.positions: dict[CodeType, list[Span]] = {}
 

@@ -11,7 +11,7 @@ state would multiply the states, and keep them from repeating.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from math import inf
 
@@ -24,7 +24,7 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.violation import Violation
 
 from .elapsed import seconds_taken
-from .spaces import S, StateSpace
+from .spaces import StateSpace
 
 
 def awaits_disturbance(model: Model, state: State) -> bool:
@@ -49,7 +49,7 @@ def undisturbed_after(model: Model, so_far: float, step: Step, before: State) ->
     return so_far + round(seconds_taken(step, before) * MICROSECONDS)
 
 
-def late_violations(
+def late_violations[S: Hashable](
     space: StateSpace[S], prop: Property, undisturbed: float, last: S
 ) -> list[Violation]:
     """Return the property's violations in state `last`, if its deadline has passed.
@@ -61,7 +61,9 @@ def late_violations(
     return [] if awaits_disturbance(space.model, space.state(last)) else space.failing(prop, last)
 
 
-def undisturbed_time(space: StateSpace[S], steps: Sequence[int], states: Sequence[S]) -> float:
+def undisturbed_time[S: Hashable](
+    space: StateSpace[S], steps: Sequence[int], states: Sequence[S]
+) -> float:
     """Return the microseconds from an execution's last disturbance to its end."""
     model = space.model
     time = 0.0

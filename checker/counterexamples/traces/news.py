@@ -25,7 +25,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from dataclasses import fields, is_dataclass
 from decimal import Decimal
 from itertools import accumulate, groupby, pairwise
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.wording.changes import display_value
 from roamcheck.model.interface import Predicate, Property, PropertyKind
@@ -37,8 +37,6 @@ from .deadlines import is_disturbance
 from .elapsed import is_tick
 from .spaces import ReferenceSpace
 from .trace import Trace, TraceStep
-
-T = TypeVar("T")
 
 MIN_ROUNDS = 3  # two equal changes may be chance
 MANY_RISES = 8  # this many equal rises make a number routine, even if it skips rounds
@@ -95,7 +93,7 @@ def may_be_routine(step: TraceStep) -> bool:
     return step.action in ROUTINE_ACTIONS and step.error is None and not is_disturbance(step.step)
 
 
-def grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:
+def grouped[T](items: Iterable[T], key: Callable[[T], Hashable]) -> Iterable[list[T]]:
     groups = defaultdict(list)
     for item in items:
         groups[key(item)].append(item)

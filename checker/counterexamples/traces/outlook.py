@@ -9,18 +9,18 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
 from math import inf
 from time import process_time
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.checker.engines.liveness.sccs import cyclic_sccs
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.violation import Violation
 
-from .spaces import S, StateGraph
+from .spaces import StateGraph
 
 LIVENESS_KINDS = (PropertyKind.RUN, PropertyKind.EVENTUALLY_ALWAYS)
 SUPPORTED_KINDS = (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT, *LIVENESS_KINDS)
@@ -35,7 +35,7 @@ class Outlook(NamedTuple):
     is_bounded: bool = False  # a constraint on the search cuts off some execution
 
 
-class OutlookSearch(Generic[S]):
+class OutlookSearch[S: Hashable]:
     """Computes a property's `Outlook` from any state, expanding at most `max_states` states."""
 
     def __init__(self, graph: StateGraph[S], prop: Property, max_states: int) -> None:
@@ -152,7 +152,7 @@ class OutlookSearch(Generic[S]):
         return None
 
 
-def is_cyclic(successors: Mapping[S, Sequence[S]]) -> bool:
+def is_cyclic[S: Hashable](successors: Mapping[S, Sequence[S]]) -> bool:
     """Return whether the graph, restricted to the keys of `successors`, has a cycle."""
     numbers = {node: number for number, node in enumerate(successors)}
     edges = [[numbers[to] for to in targets if to in numbers] for targets in successors.values()]

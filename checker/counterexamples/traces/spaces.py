@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from typing import Generic, TypeVar
 
 from roamcheck.checker.engines.liveness.fairness import Fairness
 from roamcheck.model.interface import (
@@ -27,10 +26,8 @@ from roamcheck.nodes.interface import unmarked
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.nodes.violation import Violation
 
-S = TypeVar("S", bound=Hashable)
 
-
-class StateSpace(ABC, Generic[S]):
+class StateSpace[S: Hashable](ABC):
     """A model's states in some representation `S`, with quiescence and fairness defined on it."""
 
     def __init__(self, model: Model) -> None:
@@ -150,7 +147,7 @@ class StateSpace(ABC, Generic[S]):
         return self.fairness_classes[node, index]
 
 
-class StateGraph(StateSpace[S]):
+class StateGraph[S: Hashable](StateSpace[S]):
     """A state space that can be searched from any state."""
 
     @abstractmethod

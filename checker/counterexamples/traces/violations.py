@@ -6,7 +6,7 @@ check before it is reported, and again when it is replayed. Random searches use 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 
 from roamcheck.checker.counterexamples.wording.display import LATENESS
 from roamcheck.model.interface import (
@@ -16,10 +16,10 @@ from roamcheck.model.interface import (
 from roamcheck.nodes.masking import masked, masked_data
 from roamcheck.nodes.violation import Violation
 
-from .spaces import S, StateSpace
+from .spaces import StateSpace
 
 
-def find_violations(
+def find_violations[S: Hashable](
     space: StateSpace[S],
     prop: Property,
     steps: Sequence[int],
@@ -46,7 +46,7 @@ def find_violations(
     return result or f"{prop.name} holds at its end"
 
 
-def finite_violations(
+def finite_violations[S: Hashable](
     space: StateSpace[S], prop: Property, states: Sequence[S]
 ) -> list[Violation] | str:
     """Return the violations that a finite execution shows, or why it cannot show any.

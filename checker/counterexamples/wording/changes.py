@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import field, fields, is_dataclass, replace
 from functools import cache
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from roamcheck.checker.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
@@ -28,8 +28,6 @@ from .published import message_kind, message_text
 from .readable import readable
 
 MAX_LINES = 3  # the most source lines that are shown for one change
-
-T = TypeVar("T")
 
 
 class SourceLine(NamedTuple):
@@ -205,7 +203,7 @@ def wording_of(runtime: Runtime) -> NodeWording:
     return CheckerHooks.of(runtime).wording(NodeWording())
 
 
-def remembering(describe: Callable[[Any], T]) -> Callable[[Any], T]:
+def remembering[T](describe: Callable[[Any], T]) -> Callable[[Any], T]:
     """Return a version of `describe` that caches its result for each object.
 
     This pays because a step leaves most slots unchanged. The cache is keyed by `id`, since equality

@@ -75,7 +75,7 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
             gc.disable()  # a collection of a large heap would be blamed on the method
             sys.settrace(watch)
             text = method(value)
-        except (Exception, SystemExit, TooSlow):  # a bad repr must not lose a counterexample
+        except Exception, SystemExit, TooSlow:  # a bad repr must not lose a counterexample
             pass
         finally:
             sys.settrace(previous)

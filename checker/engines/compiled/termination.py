@@ -185,7 +185,7 @@ def budget_spent(search: BatchExpander, rows: StateVectors) -> Mask:
     representative[group] = np.arange(len(rows))
     budgets = rows[representative][:, search.model.budget].tolist()
     is_spent = [search.model.spent(search.tables.state(budget)) for budget in budgets]
-    return np.array(is_spent, bool)[group]
+    return np.array(is_spent, np.bool_).take(group)
 
 
 def dense_ranks(values: Integers) -> Integers:

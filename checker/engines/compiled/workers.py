@@ -12,9 +12,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import pairwise
 from threading import Event
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 MIN_PARALLEL_ROWS = 1 << 12  # fewer states are not worth a second thread
 MIN_PARALLEL_CHEAP_ROWS = 1 << 13  # the threshold for kernels that do little per state
@@ -50,7 +48,7 @@ class Workers:
             ends.append(ends[-1] + size)
         return [*pairwise(ends)]
 
-    def starmap(
+    def starmap[T](
         self,
         task: Callable[..., T],
         arguments: Sequence[tuple[object, ...]],

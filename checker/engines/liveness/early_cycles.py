@@ -16,7 +16,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from time import process_time
-from typing import TypeAlias
 
 from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
 from roamcheck.checker.verdicts.verdict import is_outcome_decided
@@ -25,7 +24,7 @@ from roamcheck.model.interface import Model
 from .graph import ListGraph, Search
 from .properties import LIVENESS, ExploredGraph, check_liveness
 
-GraphOf: TypeAlias = Callable[[int], ExploredGraph]  # maps n to the graph of the first n states
+type GraphOf = Callable[[int], ExploredGraph]  # maps n to the graph of the first n states
 FIRST_LOOK_STATES = 64
 # A search that has expanded this many states takes looks regardless of CPU time. Such a look covers
 # at most 1/LAG of the expanded states.

@@ -16,13 +16,11 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import inf
-from typing import TypeVar
 
 from .region import Edge, FairRegion, Goal
 
 MAX_WORK = 1_000_000  # the limit on search nodes, and on the states prepared for the search
 MAX_SCALAR_STATES = 2_000  # beyond this many states, `path_to` switches to NumPy if it can
-Node = TypeVar("Node")
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,7 +130,7 @@ def path_to(region: FairRegion, start: int, goal: Goal) -> tuple[Edge, ...]:
                 queue.append(edge.target)
 
 
-def unwind(parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
+def unwind[Node](parents: Mapping[Node, tuple[Node, Edge]], node: Node) -> list[Edge]:
     """Return the edges from the root of a BFS tree to `node`."""
     edges = []
     while node in parents:

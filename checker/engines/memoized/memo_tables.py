@@ -22,7 +22,7 @@ from dataclasses import field
 from functools import cache, partial
 from itertools import chain, groupby
 from operator import attrgetter, getitem, itemgetter
-from typing import Any, NamedTuple, NoReturn, TypeVar, cast
+from typing import Any, NamedTuple, NoReturn, cast
 
 from roamcheck import native
 from roamcheck.model.effects import Effects, StepGroup, Translation, step_groups
@@ -44,10 +44,9 @@ if native.is_built():
     from roamcheck.native import extension
 
 Row = tuple[Any, ...]  # the id of each slot's value
-T = TypeVar("T")
 
 
-class ValueCache(dict[int, T]):
+class ValueCache[T](dict[int, T]):
     """A function of a value id, evaluated on the first lookup."""
 
     __slots__ = ("function",)

@@ -84,7 +84,7 @@ def ignores(hunt: NetworkHunt, sample: NetworkSystem, place: Callable[[object], 
     try:
         with sample.imports():
             network = replace(hunt, params={**hunt.params, GRAPH: place(stand_in)}).network({})
-    except (RoamcheckError, TypeError):
+    except RoamcheckError, TypeError:
         return False
     del stand_in
     if kept() is not None or not network.initial_nodes():

@@ -100,7 +100,7 @@ def parse(text: str, suffix: str) -> nx.Graph[Any]:
     try:
         with warnings.catch_warnings(action="ignore"):  # of ports and attributes, which are unused
             graph = parse_gml(text) if suffix == ".gml" else parse_graphml(text.lstrip())
-    except (LimitError, MemoryError):
+    except LimitError, MemoryError:
         raise
     except Exception as error:  # networkx passes on whatever a damaged file causes
         reason = printable(str(error).partition("\n")[0][:200])

@@ -101,7 +101,7 @@ class GraphLadder(Ladder):
             )
         )
 
-    def climb(self) -> Generator[None, None, None]:
+    def climb(self) -> Generator[None]:
         search = self.scope_search
         open_sizes: set[int] = set()
         # Take half of the time that is left now, since planning the random runs may have been slow.

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import count
 from random import Random
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle, is_lone_program
@@ -51,7 +51,6 @@ SHRINKING_TRIES = 32  # forward runs on each smaller graph
 SEARCH_BUDGET = 25_000  # the steps that shrinking may spend
 COMPILE_COST = 8  # the steps charged for compiling a graph, per pair of nodes
 GRAPHS_PER_SIZE = 4  # the new graphs that shrinking draws of each small size
-T = TypeVar("T")
 
 
 class SearchOrigin(NamedTuple):
@@ -226,7 +225,7 @@ def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
     def search(graph: Graph) -> tuple[SearchedRun | None, int]:
         try:
             found = search_graph(hunt, graph, next(seeds), tries).led_by(wanted.property)
-        except (ModelError, UsageError):  # the model need not work on a graph that no seed draws
+        except ModelError, UsageError:  # the model need not work on a graph that no seed draws
             return None, 0
         is_alike = any(
             each.kind() == wanted.kind() and each.is_suspected <= wanted.is_suspected
@@ -237,7 +236,7 @@ def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
     return shrink_searched(search, run.graph, run, hunt)[1]
 
 
-def shrink_searched(
+def shrink_searched[T](
     search: Callable[[Graph], tuple[T | None, int]], graph: Graph, found: T, hunt: NetworkHunt
 ) -> tuple[Graph, T]:
     """Return the smallest graph on which `search` finds the failure again, with that failure.

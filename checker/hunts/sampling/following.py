@@ -59,7 +59,7 @@ def follow(
     except Disagrees as disagrees:
         subject, live, searched = disagrees.args[0]
         return f"{subject} is {live}, and {searched} in the snapshot"
-    except (Inconclusive, Unrepeatable):
+    except Inconclusive, Unrepeatable:
         return "its states cannot be told apart or reached again"
     run.choices()  # records an exception in the last state
     return run

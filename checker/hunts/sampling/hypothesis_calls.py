@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from hypothesis import HealthCheck, Phase, Verbosity, currently_in_test_context, given, settings
 from hypothesis import strategies as st
@@ -18,7 +18,6 @@ from hypothesis.database import ExampleDatabase
 # Hypothesis favours integers that are among its own constants or those of loaded modules. Adding
 # this offset moves a range away from them, and so avoids that bias.
 DRAW_OFFSET = 1_700_000_000_000
-T = TypeVar("T")
 
 
 def quiet_settings(
@@ -72,7 +71,7 @@ def without_cache_folder() -> Iterator[None]:
         set_hypothesis_home_dir(home if isinstance(home, Path) else home.path)
 
 
-def draw_item(draw: st.DrawFn, items: Sequence[T]) -> T:
+def draw_item[T](draw: st.DrawFn, items: Sequence[T]) -> T:
     """Draw one of `items`, shrinking towards the first. A single item needs no draw."""
     return items[draw(offset_integers(len(items))) - DRAW_OFFSET] if len(items) > 1 else items[0]
 

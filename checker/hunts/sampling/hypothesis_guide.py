@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import count
 from random import Random
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from hypothesis import Phase, seed, target
 from hypothesis import strategies as st
@@ -28,7 +28,6 @@ from .mixes import DIGIT_BITS, MIX_LENGTH, varied
 if TYPE_CHECKING:
     from .strategy import Runs
 
-T = TypeVar("T")
 # The number of examples in one Hypothesis test. Hypothesis generates the first half, and then tries
 # to improve the best of them.
 EXAMPLES_PER_TEST = 32
@@ -82,7 +81,7 @@ def draw_mixes(use: Callable[[Sequence[int]], None], rng: Random, length: int, c
 
 
 @without_cache_folder()
-def generate_examples(
+def generate_examples[T](
     make: Callable[[Callable[[int], int]], T],
     count: int,
     random_seed: int,

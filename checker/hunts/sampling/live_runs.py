@@ -235,9 +235,9 @@ class LiveRuns(ABC):
         walk = Walk()
         try:
             self.extend(walk, periods)
-        except (RebuildModel, MemoryError):
+        except RebuildModel, MemoryError:
             raise
-        except (Unobservable, Unrepeatable):
+        except Unobservable, Unrepeatable:
             raise NeedsGraph from None
         except HandlerError:
             walk.failures = [NO_EXCEPTION]

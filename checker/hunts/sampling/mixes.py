@@ -17,13 +17,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, chain, repeat
 from random import Random
-from typing import TypeVar
 
 from roamcheck.model.interface import Model
 
 from .weights import NEVER, LazyWeights, Periods, Weights, constant
 
-T = TypeVar("T")
 DIGIT_BITS = 3
 # The first digit selects which steps share a weight. A step is one action on one link or node.
 GROUPINGS = ("all", "all", "action", "step", "step", "step", "step", "step")
@@ -97,7 +95,7 @@ class Planner:
             yield NEVER, weights
 
 
-def entries(table: Sequence[T], digits: Sequence[int], rng: Random) -> Iterator[T]:
+def entries[T](table: Sequence[T], digits: Sequence[int], rng: Random) -> Iterator[T]:
     """Yield the entries that `digits` select, and then random ones."""
     random_digits = map(rng.getrandbits, repeat(DIGIT_BITS))
     return map(table.__getitem__, chain(digits, random_digits))

@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from math import inf
 from random import Random
 from time import monotonic
-from typing import TypeVar
 
 from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph
 from roamcheck.checker.executions.paths import EXCEPTION, SampledRun
@@ -34,7 +33,6 @@ from roamcheck.model.interface import Measure, Model, Property, PropertyKind
 from .evidence import Evidence
 from .weights import Weigh, Weights, draw
 
-T = TypeVar("T")
 PROGRESS_INTERVAL = 0.2  # seconds
 
 
@@ -194,7 +192,7 @@ class RunLedger:
             )
         self._next_report = monotonic() + PROGRESS_INTERVAL
 
-    def catching(self, function: Callable[..., T], *arguments: object) -> T:
+    def catching[T](self, function: Callable[..., T], *arguments: object) -> T:
         """Return `function(*arguments)`. If it raises, store the error and raise StopSampling.
 
         The error must not reach Hypothesis, which would try to shrink it.

@@ -13,7 +13,7 @@ import ast
 from collections.abc import Callable, Mapping
 from functools import cache, lru_cache
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.spec.protocols import Protocol, base_protocol
 
@@ -23,7 +23,6 @@ from .line_tags import executable_tags, select_numbering
 _RECORDER = "__passed__"
 # The bit position of each (algorithm module, source line).
 _POSITIONS: dict[tuple[str, int], int] = {}
-T = TypeVar("T")
 
 
 def _bit(module: str, line: int) -> int:
@@ -49,7 +48,7 @@ class LineCoverage:
         """Reset the coverage before another search."""
         self.executed = 0
 
-    def measure(self, function: Callable[..., T], *arguments: Any) -> tuple[T, int]:
+    def measure[T](self, function: Callable[..., T], *arguments: Any) -> tuple[T, int]:
         """Call `function`. Return its result and the bit set of the source lines that it ran."""
         earlier = self.executed
         self.executed = 0

@@ -17,7 +17,7 @@ from itertools import combinations, pairwise
 from math import inf
 from operator import indexOf
 from random import Random
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from roamcheck.checker.support.halving import (
     BURST_COST,
@@ -51,7 +51,6 @@ DELAYS = (0, 0, 1, 2, 4, 30, 30)  # choices for the number of steps before a mov
 # the step limit, so keeping all steps would make schedules grow.
 KEPT_CALM_STEPS = 40
 MAX_REMEMBERED_STEPS = 100_000  # bounds the cache, since the budget ignores skipped steps
-T = TypeVar("T")
 
 
 class ScheduleStep(NamedTuple):
@@ -559,7 +558,7 @@ def renamed(schedule: Schedule, names: Mapping[str, str]) -> Schedule:
     def new(name: str) -> str:
         return names.get(name, name)
 
-    def kept(nodes: Mapping[str, T]) -> list[tuple[str, T]]:
+    def kept[T](nodes: Mapping[str, T]) -> list[tuple[str, T]]:
         unchanged = {name: value for name, value in nodes.items() if name not in names}
         merged = {new(name): value for name, value in nodes.items()} | unchanged
         return sorted(merged.items(), key=lambda item: int(item[0][1:]))

@@ -132,7 +132,7 @@ class BrokerLadder(Ladder):
         else:
             self.search.keep(finding)
 
-    def climb(self) -> Generator[None, None, None]:
+    def climb(self) -> Generator[None]:
         for scope in self.scopes:
             if not self.scope_search.is_over:
                 yield from self.scope_search.close(scope)

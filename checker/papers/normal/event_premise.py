@@ -120,7 +120,7 @@ class EventTest:
                 return self.order_problem(run, result) or (
                     self.made_up_name(run) if may_look_up else None
                 )
-        except (Misuse, ModelError):  # the call with plain events raised neither
+        except Misuse, ModelError:  # the call with plain events raised neither
             pass
         return usage.misuse or "depends on the name of an event, or on finished events"
 

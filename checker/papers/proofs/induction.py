@@ -407,7 +407,7 @@ def execute_step(
         context = StepContext(((slot, frame.values[slot]) for slot in frame.reads), frame.head)
         disabled = local.step.act(context)
     # These come from the symbolic execution itself, and are no fault of the handler.
-    except (Infeasible, Undecided):
+    except Infeasible, Undecided:
         raise
     except Exception as error:  # raised by the handler under proof
         return frame, [

@@ -11,14 +11,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, overload
 
 import z3
 
 from roamcheck.checker.papers.solver import Undecided, new_solver
 from roamcheck.checker.support.interrupts import check_interrupt
-
-T = TypeVar("T")
 
 Terms = tuple[tuple[str, int], ...]  # (variable, non-zero coefficient), sorted by name
 Atom = tuple[str, Terms, int]  # ("<=" or "=", terms, constant): terms + constant <= 0, or = 0
@@ -121,7 +119,7 @@ class SymbolicInt:
     __repr__ = __str__
 
 
-class Lazy(Sequence[T], Generic[T]):
+class Lazy[T](Sequence[T]):
     """A sequence that is chosen from several options when first read.
 
     A value that is only passed along causes no branching.
@@ -205,7 +203,7 @@ class Oracle:
         """Branch over `range(options)`."""
         return self._branch(options) if options > 1 else 0
 
-    def pick(self, options: Sequence[T]) -> T:
+    def pick[T](self, options: Sequence[T]) -> T:
         """Branch over the elements of `options`."""
         return options[self.choose(len(options))]
 
@@ -341,7 +339,7 @@ class Oracle:
         return expression if holds else z3.Not(expression)
 
 
-def paths(body: Callable[[Oracle], T], oracle: Oracle) -> Iterator[T]:
+def paths[T](body: Callable[[Oracle], T], oracle: Oracle) -> Iterator[T]:
     """Yield the return value of `body` on each feasible path.
 
     The oracle keeps that path's condition until the next value is requested.

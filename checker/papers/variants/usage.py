@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property, partial
 from types import CodeType
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 from weakref import WeakKeyDictionary
 
 from roamcheck.checker.verdicts.unreached import Unreached, far_limit
@@ -28,7 +28,6 @@ from .linking import LinkedVariant
 from .unreached import VariantLines, called_methods, step_functions
 from .variant import Variant
 
-T = TypeVar("T")
 # Each variant's limits, after its `present_code()` when they were read. A sweep builds a model for
 # each scenario, and reading the source takes as long as a small search.
 _limits: WeakKeyDictionary[Variant, tuple[str, tuple[Limit, ...]]] = WeakKeyDictionary()
@@ -67,7 +66,7 @@ class VariantUsage:
             self.functions[".".join(name)] = OwnFunction(variant.shown_name(name), code)
         self.called_elsewhere: set[str] = set()  # in another model or process
 
-    def watch(self, function: Callable[..., T], *arguments: Any) -> T:
+    def watch[T](self, function: Callable[..., T], *arguments: Any) -> T:
         return cast(T, recorded(self.recorder, traced, function, *arguments))
 
     def called(self) -> set[str]:

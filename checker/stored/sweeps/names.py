@@ -9,13 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from roamcheck.checker.counterexamples.wording.display import HasStoredNames
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.errors import ModelError
 
-T = TypeVar("T")
 STORED_NAME = "stored name of terminates"  # a key of the manifest's "asked"
 # The keys of a record under which property names occur, as values or as nested keys.
 NAME_KEYS: tuple[str, ...] = ("property", "properties", "conjunct", "judged_runs", "verdicts")
@@ -38,7 +37,7 @@ def shown_name(name: str, asked: Mapping[str, Any]) -> str:
     return TERMINATES if name == asked.get(STORED_NAME) else name
 
 
-def with_shown_names(record: T, asked: Mapping[str, Any]) -> T:
+def with_shown_names[T](record: T, asked: Mapping[str, Any]) -> T:
     """Return a summary or a result with its properties renamed. The original stays as it is."""
 
     def renamed(value: Any, has_names: bool) -> Any:

@@ -22,7 +22,7 @@ def exists(name: str) -> bool:
     """Return whether the path exists. An invalid path does not."""
     try:
         return Path(name).exists()
-    except (OSError, ValueError):  # too long, or contains NUL
+    except OSError, ValueError:  # too long, or contains NUL
         return False
 
 
@@ -57,7 +57,7 @@ def _reading(name: str, limit: int) -> Iterator[Path]:
         yield path
     except MemoryError:
         raise FileError(f"{where}: {LimitError.of_memory()}") from None
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise FileError(f"{where}: no such file") from None
     except UnicodeDecodeError:
         raise FileError(f"{where}: {NOT_UTF8}") from None

@@ -39,7 +39,7 @@ def exclusive(folder: Path) -> Iterator[None]:
             f"{printable(str(folder))}: is in use by another run of roamcheck; wait for it to end,"
             " or name another folder"
         ) from None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         pass
     try:
         yield

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.system import T
 from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.steps import StepFactory
@@ -44,7 +43,7 @@ class KeepingBuilder(NetworkBuilder):
         # The key is (the compiler being extended or None, what the search has learned).
         self.builds: dict[Hashable, Build] = {}
 
-    def with_layout(self, use: Callable[[Model, NodeLayout], T]) -> T:
+    def with_layout[T](self, use: Callable[[Model, NodeLayout], T]) -> T:
         if self.builds:
             self.restore(next(iter(self.builds.values())))
         return super().with_layout(use)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import pickle
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
@@ -21,8 +21,7 @@ if TYPE_CHECKING:
     from pyspark.sql import SparkSession as SparkSession
     from pyspark.sql.types import StructType
 
-T = TypeVar("T")
-Summary = Callable[[Iterable[pa.Table]], T]
+type Summary[T] = Callable[[Iterable[pa.Table]], T]
 # Options passed to each write, so that the session's configuration is untouched.
 WRITE_OPTIONS = {
     "mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
@@ -71,7 +70,7 @@ def union(parts: Sequence[DataFrame]) -> DataFrame:
     return union(parts[:half]).union(union(parts[half:])) if half else parts[0]
 
 
-def summarize_partitions(frame: DataFrame, summary: Summary[T]) -> list[T]:
+def summarize_partitions[T](frame: DataFrame, summary: Summary[T]) -> list[T]:
     """Return the result of `summary` for each partition, computed by the executors."""
     versions = dict(package_versions())
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.structure import Difference
@@ -24,7 +24,6 @@ from roamcheck.checker.verdicts.audit_report import Disagreement
 from roamcheck.model.classes.live import InputLog
 from roamcheck.model.classes.table import call_key
 from roamcheck.model.network import sealed_packages
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.network import ProgramExecutor, is_program
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.time.clock import Clock

@@ -31,7 +31,7 @@ from itertools import product
 from logging import Logger
 from math import ceil, inf
 from types import AsyncGeneratorType, CoroutineType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.checker.core.diagnosis.deadline import Deadline, OutOfTime
 from roamcheck.checker.core.diagnosis.growth import (
@@ -51,7 +51,6 @@ from roamcheck.model.network import ALL
 from roamcheck.nodes.analysis.origins import is_standard
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.audit.structure import program_shape
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.discarded import COPIES

@@ -26,7 +26,7 @@ import errno
 import os
 from collections.abc import Callable, Iterable
 from stat import S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IMODE, S_ISDIR, S_ISLNK, S_ISREG
-from typing import Any, TypeVar
+from typing import Any
 
 from roamcheck.nodes.guards.outside import is_real
 from roamcheck.nodes.support.redirection import unredirected
@@ -55,7 +55,6 @@ try:
 except ImportError:  # on Windows, where programs have no disk
     fcntl = None  # type: ignore[assignment]
 
-F = TypeVar("F", bound=Callable[..., Any])
 UMASK = 0o022
 ACCESS_MODE = os.O_WRONLY | os.O_RDWR
 UNNAMED = getattr(os, "O_TMPFILE", -1)
@@ -66,7 +65,9 @@ HELD = "it would wait for a lock that this program holds; add fcntl.LOCK_NB, and
 CALLS: list[tuple[Any, Any]] = []  # each real function, with its replacement
 
 
-def replaces(*names: str, module: Any = os, by_descriptor: bool = False) -> Callable[[F], F]:
+def replaces[F: Callable[..., Any]](
+    *names: str, module: Any = os, by_descriptor: bool = False
+) -> Callable[[F], F]:
     """Return a decorator that registers a function in `CALLS` as the replacement for these names.
 
     Names that `module` lacks on this platform are skipped. Nothing is redirected until a step

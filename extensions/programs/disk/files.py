@@ -21,10 +21,9 @@ import os
 import sys
 from functools import cache
 from importlib import import_module
-from typing import Any
+from typing import Any, override
 
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.refusals import RUNNING, UNSEEN_DISK
 
 from . import calls
@@ -48,7 +47,7 @@ class Stream:
         """Close the file, ignoring errors: a crash may have closed it, or `__init__` failed."""
         try:  # noqa: SIM105  # `suppress` would take longer than the call
             self.close()
-        except (OSError, ValueError, AttributeError):
+        except OSError, ValueError, AttributeError:
             pass
 
     @override

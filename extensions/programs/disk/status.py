@@ -13,9 +13,8 @@ from __future__ import annotations
 import os
 import stat
 from contextlib import suppress
-from typing import Any
+from typing import Any, override
 
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.time.timeline import EPOCH, SECOND
 
 from .tree import REAL, Folder, Inode, own_disk

@@ -26,7 +26,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import count
 from types import FrameType, SimpleNamespace
-from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
+from typing import Any, NamedTuple, NoReturn, Protocol
 
 from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.outside import FIRST_VIRTUAL_DESCRIPTOR, OUTPUT_PATHS, is_real
@@ -38,7 +38,6 @@ from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
 from .callers import acts_for_program
 
-T = TypeVar("T", bound="Closable")
 REAL = SimpleNamespace(
     open=unredirected(open),
     **{
@@ -272,7 +271,7 @@ class Disk:
             with suppress(OSError, ValueError):
                 stream.close()
 
-    def add_stream(self, stream: T) -> T:
+    def add_stream[T: Closable](self, stream: T) -> T:
         """Register a file for `close_streams`. The reference is weak, so dropping it closes it."""
         self.streams[id(stream)] = stream
         return stream

@@ -21,7 +21,7 @@ import threading
 from collections.abc import Callable, Sequence
 from hashlib import shake_128
 from types import CodeType, FrameType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from roamcheck.nodes.analysis.bytecode import enclosing_loops
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
@@ -35,7 +35,6 @@ from roamcheck.programs.runtime.time.uses import module_of
 if TYPE_CHECKING:
     from roamcheck.programs.runtime.loop import Loop
 
-T = TypeVar("T")
 MAX_OPTIONS = 16  # a draw with at most this many values tries them all
 MAX_RANGE = 10_000  # a draw from a wider range counts as an identifier
 MAX_COMBINATIONS = 128  # the most combinations of drawn values to try in one step
@@ -137,7 +136,7 @@ class Draws:
         self.assume(reason)
         return limit - 1
 
-    def choose(self, options: Sequence[T]) -> T:
+    def choose[T](self, options: Sequence[T]) -> T:
         """Make the checker try each option, and return this run's. Ask `reason_not_to_choose`
         first.
         """
@@ -145,7 +144,7 @@ class Draws:
         chosen: T = self.effects.select(options) if len(options) > 1 else options[0]
         return chosen
 
-    def within(self, least: T, greatest: T, middle: T) -> T:
+    def within[T](self, least: T, greatest: T, middle: T) -> T:
         """Return either end of a range or its middle, and have the verdict say so."""
         if self.middles == MAX_MIDDLES or not is_faithful(MIDDLE_VALUES):
             self.assume(EXTREMES)

@@ -14,12 +14,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from types import FrameType
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn, override
 
 from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
 from roamcheck.nodes.objects.references import References
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.guards import ProgramGuards
@@ -32,7 +31,6 @@ from .live_watch import LiveWatch
 from .ownership import OwnGlobals
 from .properties import PropertyGlobals
 
-T = TypeVar("T")
 NOT_VARIABLES = ("id", "open")  # names that `harmless` accepts, but that are not variables
 
 
@@ -109,7 +107,7 @@ class OwningGuards(ProgramGuards):
         raise RebuildWith(NOTHING_LEARNED)
 
     @override
-    def live_run(self, execute: Callable[[], T]) -> T:
+    def live_run[T](self, execute: Callable[[], T]) -> T:
         """Return `execute()`, which runs the programs once from the start.
 
         If the run changes a global that is not owned yet, it is repeated.

@@ -17,13 +17,12 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, origin_of
 from roamcheck.nodes.guards.process_settings import LOG_READERS, LOGGERS
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.support.overriding import override
 
 from .variables import Global, Store
 

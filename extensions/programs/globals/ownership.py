@@ -34,7 +34,7 @@ from functools import cached_property, partial
 from itertools import islice
 from operator import call
 from types import CodeType
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, override
 
 from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, top_level
@@ -51,7 +51,6 @@ from roamcheck.nodes.guards.watches import (
     touched,
 )
 from roamcheck.nodes.support.inspection import is_a, stored_attribute
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES

@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import partial
 from types import CodeType, FunctionType
-from typing import Any
+from typing import Any, override
 
 from roamcheck.model.acyclic import acyclic_parts
 from roamcheck.model.compiler.predicates.properties import function_label
@@ -32,7 +32,6 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.guards.watches import ATOMS
 from roamcheck.nodes.snapshot import PropertyCall
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.kinds import is_program_type

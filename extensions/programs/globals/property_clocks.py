@@ -243,7 +243,7 @@ def probe(observation: ClockObservation, evaluate: Evaluate) -> bool | None:
     needed, reasons = precision.needed, dict(precision.reasons)
     try:
         return with_observed_clocks(observation.run, evaluate) is True
-    except (RebuildModel, MemoryError):
+    except RebuildModel, MemoryError:
         raise
     except Exception:
         return None

@@ -26,7 +26,7 @@ from functools import partial
 from io import BytesIO, StringIO
 from operator import is_
 from types import CellType
-from typing import Any
+from typing import Any, override
 
 from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.guards.watches import (
@@ -41,7 +41,6 @@ from roamcheck.nodes.guards.watches import (
     read_dict,
 )
 from roamcheck.nodes.support.host_threads import has_host_threads
-from roamcheck.nodes.support.overriding import override
 
 from .caches import is_pure, object_at, read_entries, write_entries
 from .containers import EXCHANGES, exchange_fields, words
@@ -374,6 +373,6 @@ def native_variable(target: object) -> Variable | None:
         variable = Variable(target, *(partial(accessor, target) for accessor in accessors))
         if isinstance(target, itertools.count):
             count_arguments(variable.initial)
-    except (ValueError, SyntaxError, TypeError):  # such as a cycle over a generator
+    except ValueError, SyntaxError, TypeError:  # such as a cycle over a generator
         return None
     return variable

@@ -12,13 +12,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.model.classes.live import MAX_RECORDED_INPUTS
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.errors import ModelError, RebuildModel
-from roamcheck.nodes.support.overriding import override
 
 from .ending import EXECUTION, LAST_QUARTER, SETTLING, seconds_to_outlast
 from .replays import LiveRun
@@ -186,7 +185,7 @@ def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
         if prop.kind is PropertyKind.EVENTUALLY_ALWAYS and prop.name in phase.unsettled():
             try:
                 phase.executor.is_flagged(prop.name, phase.run.state)
-            except (kind, RebuildModel):
+            except kind, RebuildModel:
                 raise
             except Exception:
                 continue  # a property may raise in a transient state

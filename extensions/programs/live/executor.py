@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from copy import copy
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.live.direct import DirectExecutor
 from roamcheck.checker.core.live.executor import Unrepeatable
@@ -29,7 +29,6 @@ from roamcheck.model.interface import Disabled, State, fire
 from roamcheck.model.runtime.live import RandomTapes
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.snapshot import is_snapshot
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import ExactTuple
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.timing import PATIENT_CLOCK

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from random import Random
-from typing import TypeVar
 
 from roamcheck.checker.core.live.observer import CYCLE_KINDS
 from roamcheck.checker.core.networks.builder import NetworkBuilder
@@ -20,7 +19,6 @@ from roamcheck.model.interface import Property
 from .executor import SamplingExecutor
 from .observer import ProgramObserver
 
-T = TypeVar("T")
 MakeObserver = Callable[[SamplingExecutor, Sequence[Property]], ProgramObserver]
 
 
@@ -65,7 +63,7 @@ class LiveModel:
         """Return the liveness properties that have no trace."""
         return [prop for prop in self.ledger.pending_properties() if prop.kind in CYCLE_KINDS]
 
-    def guarded(self, execute: Callable[..., T], *arguments: object) -> T:
+    def guarded[T](self, execute: Callable[..., T], *arguments: object) -> T:
         """Return `execute(*arguments)`, called under the guards that keep programs isolated.
 
         `execute` must start a new run: it is called again if it changes a global that the programs

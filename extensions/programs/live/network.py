@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.live.live_nodes import LiveObjects, LiveState, Wire
 from roamcheck.checker.core.live.networks import LiveCompiler, NetworkExecutor
@@ -20,7 +20,6 @@ from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.snapshot import node_class
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.sets import CHOICE_SETS
 from roamcheck.programs.kinds import is_program_type
 from roamcheck.programs.segments import Segment

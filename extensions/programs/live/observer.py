@@ -13,14 +13,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.live.observer import Group, Instance, Observer
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.classes.calls import place_of
 from roamcheck.model.interface import Property
 from roamcheck.nodes.snapshot import is_snapshot
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.globals.properties import PropertyGlobals
 

@@ -9,14 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, override
 
 from roamcheck.model.classes.calls import RUNNERS, member_key
 from roamcheck.model.classes.live import LiveCall, LiveNode
 from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, TapedOrders
 
 

@@ -7,13 +7,12 @@ pause.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from roamcheck.model.classes.calls import Tape
 from roamcheck.model.classes.live import PAUSE_OPTIONS
 from roamcheck.model.runtime.live import RandomSource, RandomTapes
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.nodes.support.overriding import override
 
 
 class TapedStart(NamedTuple):

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from functools import cache
 from importlib import metadata
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.networks.assumptions import assumed as network_assumptions
 from roamcheck.checker.core.networks.system import NetworkSystem, RuntimeFacts
@@ -27,7 +27,6 @@ from roamcheck.model.compiler.validation import validate_keywords
 from roamcheck.model.network import ALL, Network, sealed_packages
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.disk.tree import NEVER_LOST, WHOLE_INIT
 from roamcheck.programs.gaps import datagram_orders, start_orders
 from roamcheck.programs.kinds import is_program_class

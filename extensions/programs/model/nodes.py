@@ -17,7 +17,7 @@ from contextlib import suppress
 from difflib import SequenceMatcher
 from functools import partial
 from itertools import permutations
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast, override
 from weakref import WeakKeyDictionary
 
 from roamcheck.model.classes.arguments import ArgumentGuard, Copies, Paths
@@ -34,7 +34,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.objects.freezing import freeze
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class

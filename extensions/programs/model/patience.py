@@ -9,13 +9,13 @@ and uses up the budget `early_timeouts`.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import override
 
 from roamcheck.model.compiler.layout import Accesses, SlotName
 from roamcheck.model.compiler.steps import SlotValues, StepFactory
 from roamcheck.model.compiler.timers import UntimedTimeouts
 from roamcheck.model.interface import Disabled
 from roamcheck.nodes.runtime import ELAPSE
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.timing import JOB, PATIENT_CLOCK, PAUSED
 
 

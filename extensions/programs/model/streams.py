@@ -31,7 +31,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
-from typing import Any, Self
+from typing import Any, Self, override
 
 from roamcheck.model.compiler.bounds import OUTSIDE_CONSTRAINT, StateConstraints
 from roamcheck.model.compiler.channels import End, Ended, Timed, is_overdue, payload, with_payload
@@ -49,7 +49,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.sends import Close, Open
 from roamcheck.nodes.snapshot import node_class
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.violation import Violation
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES

@@ -6,7 +6,7 @@ import gc
 from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.nodes.analysis.origins import (
     OWN_PROGRAMS,
@@ -15,7 +15,6 @@ from roamcheck.nodes.analysis.origins import (
     origin_of,
     short_path,
 )
-from roamcheck.nodes.support.overriding import override
 
 # For coroutines, asynchronous generators and generators: the prefix of their attributes, and the
 # attribute that has what they wait for, as in `cr_await`.

@@ -16,7 +16,7 @@ import socket
 from collections.abc import Callable, Collection
 from contextlib import ExitStack
 from types import FrameType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import CURRENT
@@ -26,7 +26,6 @@ from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.precision import precision_of
 

@@ -23,7 +23,7 @@ from contextlib import contextmanager
 from dis import get_instructions
 from itertools import count, pairwise
 from types import BuiltinFunctionType, FrameType, ModuleType
-from typing import Any
+from typing import Any, override
 
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.interception import IMMUTABLE_TYPE
@@ -32,7 +32,6 @@ from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.host_threads import Shield
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.support.overriding import override
 
 from .frames import is_program_code, is_users
 from .set_watch import SetWatch

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Container, Iterator
+from typing import override
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Function
@@ -16,7 +17,6 @@ from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.process_settings import LOGGERS
 from roamcheck.nodes.guards.sets.flow import SetUse
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .set_watch import SetWatch, visible_iterations

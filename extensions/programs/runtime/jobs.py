@@ -25,13 +25,12 @@ from contextvars import Context, copy_context
 from functools import partial
 from importlib import import_module
 from queue import Queue
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, override
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
 from roamcheck.nodes.learned import SettingKey
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address

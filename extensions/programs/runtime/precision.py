@@ -11,7 +11,7 @@ it. This module also collects the assumptions and warnings for the verdict.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast, override
 
 from roamcheck.nodes.learned import (
     COMMON_TIME,
@@ -23,7 +23,6 @@ from roamcheck.nodes.learned import (
     Learned,
     SettingKey,
 )
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 if TYPE_CHECKING:

@@ -168,7 +168,7 @@ def helper_readers() -> Iterator[tuple[type, Reader]]:
     callback that runs a task's next step.
     """
 
-    async def generate() -> AsyncGenerator[None, None]:
+    async def generate() -> AsyncGenerator[None]:
         yield
 
     async def wait() -> None:

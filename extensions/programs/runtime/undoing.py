@@ -15,14 +15,13 @@ from functools import partial
 from itertools import chain
 from operator import is_
 from types import BuiltinMethodType, FunctionType
-from typing import Any
+from typing import Any, override
 from weakref import ProxyTypes, ReferenceType
 
 from roamcheck.model.classes.savepoint import Savepoint
 from roamcheck.model.runtime.containers import CONTAINERS, content_of, refill
 from roamcheck.nodes.class_node import Effects
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.support.overriding import override
 
 from .discarded import COPIES
 from .precision import Precision

@@ -13,11 +13,10 @@ import asyncio
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.support.inspection import contents_of, is_a
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.values.identity import attributes
 
 from .frames import Place, is_program_code, is_program_module, module_of, place_in, suspended_frames

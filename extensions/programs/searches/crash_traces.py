@@ -42,7 +42,7 @@ def with_crash_trace(
         second = search(builder)
     except KeyboardInterrupt as cause:
         return stopped_by(result, cause)
-    except (MemoryError, RoamcheckError):  # the warning stands without a trace
+    except MemoryError, RoamcheckError:  # the warning stands without a trace
         return result
     if second.stats.interrupted:
         return stopped_by(result, KeyboardInterrupt())

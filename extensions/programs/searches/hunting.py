@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.networks.builder import NetworkBuilder
@@ -40,7 +40,6 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model, Property, PropertyKind, Value
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailure, UnconfirmedFailures
@@ -160,7 +159,7 @@ class ProgramHunt:
         def attempt(model: Model) -> ForwardReport | None:
             try:
                 return None if fails_to_start(model) else self.run_on(model, seed, tries)
-            except (HandlerError, Unrepeatable, NeedsGraph):  # HandlerError: at a node's start
+            except HandlerError, Unrepeatable, NeedsGraph:  # HandlerError: at a node's start
                 return None
 
         return self.builder.with_model(attempt)
@@ -319,7 +318,7 @@ class ProgramHunt:
                 kept = {cue: each for cue, each in self.decisions.items() if cue not in block}
                 try:
                     execution = self.execute(live, partial(Prompter, kept, self.last_point))
-                except (HandlerError, Unrepeatable):  # the nodes do not start with these choices
+                except HandlerError, Unrepeatable:  # the nodes do not start with these choices
                     continue
                 was_suspected = self.unconfirmed[name].calm is not None
                 if name in (failing(execution) if was_suspected else execution.run.failures):

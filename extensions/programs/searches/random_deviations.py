@@ -13,11 +13,11 @@ from __future__ import annotations
 
 from random import Random
 from statistics import median_high
+from typing import override
 
 from roamcheck.checker.verdicts.deviation import DeviationKind
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.steps import DELIVER_TOGETHER
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.events import ENVIRONMENT, Event, Rank
 from roamcheck.programs.live.planned.improvised import Cue, ImprovisedExecution, Prompter
 from roamcheck.programs.live.planned.landings import INPUTS

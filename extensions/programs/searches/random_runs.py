@@ -11,6 +11,7 @@ unconfirmed failures are stored by seed, and survive the restart.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import override
 
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.hunts.sampling import live_runs
@@ -20,7 +21,6 @@ from roamcheck.checker.hunts.sampling.weights import Periods, Weigh, Weights
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailure, UnconfirmedFailures
 from roamcheck.programs.live.executor import SamplingExecutor

@@ -20,12 +20,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from random import Random
+from typing import override
 
 from roamcheck.checker.hunts.sampling.mixes import Planner
 from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
-from roamcheck.nodes.support.overriding import override
 
 # The first digit of a mix is an index into this tuple.
 STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")

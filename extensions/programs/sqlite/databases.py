@@ -31,10 +31,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache, partial
 from itertools import chain, islice
-from typing import Any, NoReturn
+from typing import Any, NoReturn, override
 
 from roamcheck.nodes.guards.outside import NAMES_ANOTHER_FILE, names_a_file
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.disk import calls
 from roamcheck.programs.disk.tree import Detail, own_disk, portable, refuse_real
 from roamcheck.programs.runtime.jobs import ShowsContents

@@ -14,11 +14,10 @@ import sys
 from collections.abc import Callable
 from functools import partial
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.guards.reachability import is_declaration
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.globals.variables import Global, Store
 from roamcheck.programs.runtime.environment import as_real

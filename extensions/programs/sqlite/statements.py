@@ -205,7 +205,7 @@ def perform(
         result = action()
         is_done = True
         return result
-    except (sqlite3.ProgrammingError, sqlite3.InterfaceError, OverflowError):
+    except sqlite3.ProgrammingError, sqlite3.InterfaceError, OverflowError:
         lock = session.held_lock()  # the parameters were rejected before the statement began
         raise
     finally:

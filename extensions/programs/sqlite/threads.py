@@ -14,9 +14,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextvars import Context
-from typing import Any
+from typing import Any, override
 
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.jobs import Job, Workers
 from roamcheck.programs.runtime.refusals import RUNNING
 

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from traceback import walk_tb
 from types import FrameType, TracebackType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.checker.counterexamples.wording.changes import SourceLine
 from roamcheck.checker.counterexamples.wording.line_watch import (
@@ -30,7 +30,6 @@ from roamcheck.checker.counterexamples.wording.line_watch import (
 )
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.support.inspection import is_a, is_module
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.describe import Witness
 from roamcheck.programs.runtime.ending import cancel_tasks
 from roamcheck.programs.runtime.lasting import lasting

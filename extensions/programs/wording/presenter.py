@@ -18,7 +18,7 @@ from dataclasses import field, replace
 from functools import partial
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, override
 
 from roamcheck.checker.counterexamples.presenter.dial_text import dial_phrases
 from roamcheck.checker.counterexamples.presenter.fault_text import cut_phrases
@@ -48,7 +48,6 @@ from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import Close, NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.snapshot import Snapshot
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.support.records import record
 from roamcheck.programs.runtime.describe import bytes_text, segment_text
 from roamcheck.programs.segments import Post, Segment

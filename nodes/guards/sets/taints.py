@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from itertools import islice
 from types import FunctionType, ModuleType
-from typing import Any, TypeAlias
+from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.guards.reachability import is_declaration
@@ -21,8 +21,8 @@ from roamcheck.nodes.support.inspection import contents_of, own_dict, tuple_fiel
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
-Taint: TypeAlias = frozenset[tuple[str, ...]]
-Taints: TypeAlias = dict[str, Taint]  # by variable, or by ".attribute" of any object
+type Taint = frozenset[tuple[str, ...]]
+type Taints = dict[str, Taint]  # by variable, or by ".attribute" of any object
 
 MEMBER = "[]"
 FIRST = ".0"  # the first item of a pair

@@ -54,13 +54,13 @@ def test_an_annotation_that_cannot_be_evaluated_selects_by_name():
     class Local(Tally):
         pass
 
-    def few(node: "Local") -> "Verdict":  # noqa: F821
+    def few(node: Local) -> Verdict:  # noqa: F821
         return node.count <= 1
 
-    def constant(before: "Local", after: "Local"):
+    def constant(before: Local, after: Local):
         return before.count == after.count
 
-    def named(t: "SomeProtocol"):  # noqa: F821
+    def named(t: SomeProtocol):  # noqa: F821
         return t.count == 0
 
     nodes = {"t": Tally(), "u": Local()}

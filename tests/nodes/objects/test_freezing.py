@@ -45,7 +45,7 @@ Mode = enum.Flag("Mode", "READ WRITE")
 T = typing.TypeVar("T")
 
 
-class Box(typing.Generic[T]):
+class Box[T]:
     def __init__(self, **parts):
         vars(self).update(parts)
 

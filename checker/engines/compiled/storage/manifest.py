@@ -127,7 +127,7 @@ def read_checkpoint(path: Path) -> tuple[object, dict[str, Any]]:
         body = manifest["search"]
         release = body["about"].get("version")
         is_intact = checksum(dumps(body)) == manifest["checksum"]
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         is_intact = False
     # Check the release first: a newer release's manifest may only look damaged.
     reject_newer(path, marker, release)

@@ -33,7 +33,7 @@ class LoopWatch:
     def __init__(self, prop: WatchedProperty, next_hop: NextHop) -> None:
         self.prop = prop
         # By node, its next hops: one entry per destination, or a single entry without destinations.
-        self.hops: dict[str, list[Hops]] = {}
+        self.hops: dict[Part, list[Hops]] = {}
         self.has_seen_all = True  # false once a node could not be asked
         has_destination = takes_destination(next_hop)
         on_hop = hop_listener(prop.layout, prop.func)  # the property itself may never be called

@@ -55,7 +55,7 @@ class SampledOrders:
         outer = ORDERS.set(cast(SetOrders, self))
         try:
             return call() is True
-        except (RoamcheckError, MemoryError):
+        except RoamcheckError, MemoryError:
             raise
         except Exception:
             return None

@@ -131,7 +131,7 @@ class RunMonitors:
 def is_false(prop: WatchedProperty, state: SparseState) -> bool:
     try:
         return prop.flag(state) is not None
-    except (RebuildModel, MemoryError):
+    except RebuildModel, MemoryError:
         raise
     except Exception:  # the property may assume a quiescent network
         return True

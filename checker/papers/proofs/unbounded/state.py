@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, fields
 from itertools import product
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 Node = str  # a broker, or one of the two other values of a next hop
 Pair = tuple[Node, Node]
@@ -25,11 +25,8 @@ NONE = -1  # in `State.bmig`: no BMIG is in flight
 KINDS = SUB, UNS, LISTS, OMITS, MIG = 1, 2, 3, 4, 5
 BROKER_NAMES = ("i", "u", "v", "x", "y", "z")
 
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 
-
-class Table(dict[Key, Value], Generic[Key, Value]):
+class Table[Key, Value](dict[Key, Value]):
     """A dictionary with a default for missing keys. The default is never stored, so `==` works."""
 
     __slots__ = ("default",)

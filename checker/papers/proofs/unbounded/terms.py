@@ -11,13 +11,11 @@ from collections.abc import Callable, Iterable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 import z3
 
 from .state import BROKER_NAMES, LOST, SUBSCRIBER, VARIABLES, Node, State, names
-
-Result = TypeVar("Result")
 
 NODE = z3.DeclareSort("Node")
 CONSTANTS = {LOST: z3.Const("lost", NODE), SUBSCRIBER: z3.Const("subscriber", NODE)}
@@ -102,7 +100,7 @@ class _Path:
 _current_path: ContextVar[_Path] = ContextVar("path")
 
 
-def paths(run: Callable[[], Result]) -> Iterator[tuple[z3.BoolRef, Result]]:
+def paths[Result](run: Callable[[], Result]) -> Iterator[tuple[z3.BoolRef, Result]]:
     """Yield the condition and the result of each path through `run`."""
     choices: list[bool] = []
     while True:

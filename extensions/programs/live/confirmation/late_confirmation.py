@@ -40,7 +40,7 @@ def confirmed_trace(system: NetworkSystem, recording: NetworkRecording) -> Trace
         failure.move_to(live.executor.model)
         try:
             obstacle = Confirmer(live, unconfirmed).confirm(failure)
-        except (HandlerError, Unrepeatable):
+        except HandlerError, Unrepeatable:
             raise ReplayMismatch("the nodes do not start as they did in the search") from None
         if found := ledger.counterexamples.get(failure.name):
             path = found.counterexample

@@ -74,7 +74,7 @@ def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:
         tapes = [*map(decode_tape, stored["choices"])]
         calm = decode_calm(stored["calm"])
         ticks = {round(tick_seconds(step) * MICROSECONDS) for step in steps}
-    except (LookupError, TypeError, ValueError, OverflowError):
+    except LookupError, TypeError, ValueError, OverflowError:
         raise FileError(DAMAGED) from None
     if len(tapes) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
         raise FileError(DAMAGED)

@@ -11,13 +11,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind
 from roamcheck.model.classes.live import PAUSE_OPTIONS
 from roamcheck.model.compiler.steps import DELIVER_TOGETHER
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.ending import EXECUTION
 from roamcheck.programs.live.events import Event, Rank, Source
 from roamcheck.programs.live.model import LiveModel

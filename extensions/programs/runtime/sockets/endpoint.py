@@ -22,10 +22,9 @@ from asyncio import _get_running_loop, get_running_loop
 from collections.abc import Callable, Container, Iterable
 from itertools import count
 from math import inf
-from typing import Any, NoReturn, Protocol, Self
+from typing import Any, NoReturn, Protocol, Self, override
 
 from roamcheck.nodes.class_node import handler_effects
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.addresses import (
     WILDCARD,
     Address,

@@ -23,13 +23,12 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
 from operator import itemgetter
-from typing import Any
+from typing import Any, override
 
 from roamcheck.model.compiler.faults.registry import crash_noticed
 from roamcheck.nodes.class_node import CURRENT, Effects, handler_effects
 from roamcheck.nodes.learned import FORMER_SOCKETS
 from roamcheck.nodes.sends import Close, Send
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.addresses import (
     Resolver,

@@ -22,12 +22,11 @@ from asyncio.constants import SSL_SHUTDOWN_TIMEOUT
 from asyncio.sslproto import SSLProtocol
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, NoReturn
+from typing import Any, NoReturn, override
 
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.support.overriding import override
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.frames import function_name, place_in, running_frames

@@ -19,11 +19,10 @@ from dis import opmap
 from functools import cache, partial
 from json import JSONDecodeError
 from types import CodeType, FrameType, TracebackType
-from typing import Any, Self
+from typing import Any, Self, override
 
 from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
 from roamcheck.nodes.recording import MONITORING, claim_tool
-from roamcheck.nodes.support.overriding import override
 
 from .stand_ins import INDIFFERENT, STAND_INS, Source
 from .tracing import FrameWatch, tracing

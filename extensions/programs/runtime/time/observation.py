@@ -19,7 +19,7 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import zip_longest
 from types import CodeType, FrameType, SimpleNamespace
-from typing import Any, NoReturn
+from typing import Any, NoReturn, override
 
 from roamcheck.model.network import Net
 from roamcheck.nodes.analysis.origins import Origin, origin_of
@@ -28,7 +28,6 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.guards.external import is_only_printed
 from roamcheck.nodes.guards.purity import IMPORT_CODE
 from roamcheck.nodes.guards.watches import ATOMS
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.runtime.frames import is_program_code
 
 from .functions import CLOCKS, CONVERSIONS, with_time

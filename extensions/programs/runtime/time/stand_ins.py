@@ -30,10 +30,9 @@ import operator
 import sys
 from collections.abc import Callable
 from copy import deepcopy
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, override
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.kinds import is_program_class
 
 from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, Timeline

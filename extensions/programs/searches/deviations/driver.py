@@ -320,7 +320,7 @@ class Driver:
         except CannotStart:
             search.branch([])
             return
-        except (HandlerError, Unrepeatable):  # HandlerError: a node raised at its start
+        except HandlerError, Unrepeatable:  # HandlerError: a node raised at its start
             raise NeedsGraph from None
         if self.is_outdated(execution.end, runner.live.executor.layout.learned):
             self.restart()

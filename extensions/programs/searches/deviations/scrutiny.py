@@ -15,7 +15,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from dis import get_instructions
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.live_nodes import LiveState
@@ -26,7 +26,6 @@ from roamcheck.model.interface import Property, State, StepKind
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.set_usage import MUTATORS
 from roamcheck.nodes.objects.freezing import Form
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.live.confirmation.confirmer import SPOT_CHECK_STEPS, Confirmer
 from roamcheck.programs.live.executor import SamplingExecutor

@@ -18,7 +18,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from itertools import islice
 from time import monotonic
 from types import CodeType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from roamcheck.checker.support.forks import (
     POLL_SECONDS,
@@ -28,7 +28,6 @@ from roamcheck.checker.support.forks import (
     WorkerDied,
 )
 from roamcheck.nodes.analysis.origins import portable_path
-from roamcheck.nodes.support.overriding import override
 from roamcheck.programs.live.planned.known_states import Entry
 from roamcheck.programs.live.planned.plans import End, Plan
 from roamcheck.programs.model.nodes import ProgramNodes

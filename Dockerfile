@@ -1,6 +1,6 @@
 # An image for Spark's executors on Kubernetes. It has not been built or run.
 # PYTHON, SPARK and PACKAGES must match the driver; see docs/guides/spark.md.
-ARG PYTHON=3.11
+ARG PYTHON=3.15
 ARG SPARK=4.3.0
 
 # Spark's own image has too old a Python, so only Spark and its entry point are taken from it.

@@ -23,10 +23,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          # The last one is the default. `make check-newest` uses the first.
-          python-version: |
-            3.15
-            3.11
+          python-version-file: .python-version
           cache: pip
           cache-dependency-path: pyproject.toml
       # The runner has Chromium already.

@@ -16,18 +16,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
         half: [core, features]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
           cache: pip
           cache-dependency-path: pyproject.toml
       - run: bash .ci/run ${{ matrix.half }}
-        env:
-          ROAMCHECK_SKIP: newest-python # it has its own row in the matrix
 
   windows:
     runs-on: windows-latest
@@ -38,7 +35,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: pip install '.[sweeps]' pytest
       - run: pytest '@.ci/windows-tests'
 
@@ -53,7 +50,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       # pyproject.toml lists the wheels, and how each is tested.
       - run: pip install 'cibuildwheel>=4.3,<5' && cibuildwheel --output-dir dist
       - uses: actions/upload-artifact@v7
@@ -64,7 +61,7 @@ jobs:
   sdist:
     runs-on: ubuntu-latest
     # This image has no C compiler, so the installation uses Zig's.
-    container: python:3.13-slim
+    container: python:3.15-slim
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v6

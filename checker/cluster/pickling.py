@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from enum import Enum
-from functools import _lru_cache_wrapper, cached_property, lru_cache
+from functools import _lru_cache_wrapper, lru_cache
 from hashlib import sha256
 from importlib.util import resolve_name
 from pathlib import Path
@@ -124,15 +124,13 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
         if isinstance(obj, type | ModuleType) and self.is_own(obj):
             # Reading `__annotations__` may create it, which changes the pickle. Always read it, so
             # that the digest does not depend on earlier reads.
-            with suppress(Exception):  # since Python 3.14, this evaluates them
+            with suppress(Exception):  # this evaluates them
                 _ = obj.__annotations__
         if isinstance(obj, ModuleType):
             if obj.__name__ in self.by_value:  # unlike cloudpickle's reducer, this allows cycles
                 state = {key: item for key, item in vars(obj).items() if key not in NOT_COPIED}
                 return ModuleType, (obj.__name__,), state
             self.builder.add_import(top_level(obj.__name__))
-        elif isinstance(obj, cached_property):  # holds a lock in Python 3.11
-            return cached_property, (obj.func,), {"attrname": obj.attrname}
         # By default an `lru_cache` wrapper is pickled by name, without the user's function.
         elif isinstance(obj, _lru_cache_wrapper) and obj.__module__ in self.by_value:
             return cached_function, (obj.__wrapped__, obj.cache_parameters())

@@ -74,8 +74,6 @@ def source_arguments(distribution: Distribution, extras: str) -> list[str]:
         origin = json.loads(distribution.read_text("direct_url.json") or "{}")
         url = origin["url"]
         if "vcs_info" in origin:
-            # The pip that comes with Python 3.11 rejects a named requirement's URL without a host.
-            url = re.sub("^file:///", "file://localhost/", url)
             url = f"{origin['vcs_info']['vcs']}+{url}@{origin['vcs_info']['commit_id']}"
         parts = urlsplit(url)
     except ValueError, LookupError, TypeError:
@@ -96,14 +94,4 @@ def requirements(distribution: Distribution, extra: Extra) -> list[str]:
     """Return the packages of an extra, with their version bounds."""
     entries = (line.partition(";") for line in distribution.requires or ())
     is_in_extra = re.compile(rf"""extra *== *['"]{extra}['"]""").search
-    return [
-        package.strip()
-        for package, _, marker in entries
-        if is_in_extra(marker) and admits_this_python(marker)
-    ]
-
-
-def admits_this_python(marker: str) -> bool:
-    """Evaluate `python_version < "3.N"`, the only condition that pyproject.toml uses."""
-    bound = re.search(r"""python_version *< *['"]3\.(\d+)""", marker)
-    return bound is None or sys.version_info < (3, int(bound[1]))
+    return [package.strip() for package, _, marker in entries if is_in_extra(marker)]

@@ -1,7 +1,9 @@
 """The epidemic router of PONS, a simulator of delay-tolerant networks, without that simulator.
 
-    pip install pons-dtn==0.2.1
+    pip install --no-deps pons-dtn==0.2.1 && pip install simpy pandas matplotlib
     roamcheck hunt dtn.py --nodes 2-6 --first --property handed_over
+
+PONS pins releases of pandas and Pillow that have no build for Python 3.15, hence `--no-deps`.
 
 The first node creates bundles for the last, while links come and go. Stores are unbounded and the
 clock stands still, so no bundle is evicted or expires. Both properties fail:

@@ -20,7 +20,7 @@ from types import SimpleNamespace
 
 from roamcheck import ModelError, Program
 
-FAKEREDIS = "2.42.0"
+FAKEREDIS = "2.42.1"
 INSTALLED = next((each.version for each in distributions(name="fakeredis")), "none")
 if INSTALLED != FAKEREDIS:
     raise ImportError(f"run `pip install fakeredis=={FAKEREDIS}` (installed: {INSTALLED})")

@@ -1,6 +1,6 @@
 """The adapters of routers and radios fail as the manual says, and only with the stated cause.
 
-PONS is a development dependency. `make check-libraries` runs the radios' cases.
+`make check-libraries` installs these libraries, and runs their cases.
 """
 
 import re
@@ -27,8 +27,9 @@ def unwrapped(text):
     return " ".join(text.split())
 
 
-def test_the_guide_to_libraries_quotes_its_adapter_and_its_hunt(tmp_path):
-    require(PONS)
+@pytest.mark.parametrize("release", [PONS])
+def test_the_guide_to_libraries_quotes_its_adapter_and_its_hunt(release, tmp_path):
+    require(release)
     code = re.search(r"```python\n([^`]*)", GUIDE)[1]
     model, options, shown = re.search(r"\$ roamcheck hunt (\S+) (.*)\n…([^`]*)", GUIDE).groups()
     assert unwrapped(code) in unwrapped((ROOT / model).read_text(encoding="utf-8"))
@@ -40,8 +41,9 @@ def test_the_guide_to_libraries_quotes_its_adapter_and_its_hunt(tmp_path):
 @pytest.mark.parametrize(
     ("params", "violated"), [({"moves": 0}, []), ({"bundles": 1}, ["not_lost"])], ids=str
 )
-def test_pons_needs_a_move_to_lose_a_bundle_and_two_bundles_to_skip_one(params, violated):
-    require(PONS)
+@pytest.mark.parametrize("release", [PONS])
+def test_pons_needs_a_move_to_lose_a_bundle_and_two_bundles_to_skip_one(release, params, violated):
+    require(release)
     result = check(load(ADAPTERS / "dtn.py", params=params))
     assert [name for name in ("handed_over", "not_lost") if result[name].failed] == violated
 

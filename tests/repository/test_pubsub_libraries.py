@@ -11,14 +11,12 @@ import pytest
 
 from support.commands import roamcheck
 from support.libraries import last_words, require
-from support.outside import skip_if_named
 
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs" / "findings" / "libraries.md"
 GMQTT = "gmqtt==0.8.0"
 ZMQTT = "zmqtt==0.2.5"
 AIOMQTT = "aiomqtt==2.5.1"
-BROADCASTER = "broadcaster==0.3.1"
 
 
 def documented(release):
@@ -26,11 +24,6 @@ def documented(release):
     row = rf"^\| {release.replace('==', ' ')}\b.* \| `(.*)` \| .*\(scripts/(\w+)\.py\)"
     ((model, script),) = re.findall(row, PAGE.read_text(encoding="utf-8"), re.MULTILINE)
     require(release)
-    if release == BROADCASTER:
-        skip_if_named("broadcaster")
-        require("redis==8.2.1")
-        if sys.version_info >= (3, 12):
-            pytest.fail("needs the wait_for of Python 3.11; use it, or ROAMCHECK_SKIP=broadcaster")
     return model.split(), script
 
 
@@ -40,7 +33,6 @@ def documented(release):
         (GMQTT, "no_duplicate is violated: [b'1', b'1'] arrived"),
         pytest.param(ZMQTT, "no_loss is violated: only [b'2'] arrived", marks=pytest.mark.slow),
         (AIOMQTT, "in_order is violated: [b'2', b'1'] arrived"),
-        (BROADCASTER, "hears is violated"),
     ],
 )
 def test_a_client_fails_by_the_documented_command(release, violation, tmp_path, monkeypatch):
@@ -58,7 +50,6 @@ def test_a_client_fails_by_the_documented_command(release, violation, tmp_path, 
         pytest.param(GMQTT, "1", "2", marks=pytest.mark.needs("mosquitto")),
         pytest.param(ZMQTT, "first", "second", marks=pytest.mark.needs("mosquitto")),
         pytest.param(AIOMQTT, "1,2", "2,1", marks=pytest.mark.needs("mosquitto")),
-        pytest.param(BROADCASTER, "received", "missing", marks=pytest.mark.needs("redis-server")),
     ],
 )
 def test_a_script_shows_the_failure_on_the_real_server(release, right, wrong):

@@ -69,12 +69,12 @@ def test_a_sample_draws_no_row_that_skips(tmp_path):
     assert "FAILED test_rows.py::test_unmarked" in output
 
 
-# The environment has another release of redis.
+# The environment has another release of websockets.
 LIBRARY_ROW = """
 import pytest
 from support.libraries import require
 
-@pytest.mark.parametrize("release", ["redis==8.2.1"])
+@pytest.mark.parametrize("release", ["websockets==15.0.1"])
 def test_finding(release):
     require(release)
 """
@@ -114,14 +114,6 @@ def test_ci_installs_a_missing_program_as_root(tmp_path, user, installer):
         (tmp_path / name).chmod(0o755)
     run_with_only(CI_TOOLS, ["bash", ".ci/run"], tmp_path, skip="chromium")
     assert re.search(r"install .* redis-server", (tmp_path / "calls").read_text())
-
-
-@pytest.mark.needs("bash", "make")
-@pytest.mark.parametrize(("skip", "fails"), [("chromium", True), ("chromium newest-python", False)])
-def test_missing_newest_python_fails_ci_unless_it_is_named(tmp_path, skip, fails):
-    tools = {name: name for name in ("bash", "make", "mkdir", "grep", "tail", "echo")}
-    done = run_with_only(tools, ["make", "check-newest", f"VENV={tmp_path}/venv"], tmp_path, skip)
-    assert (done.returncode != 0, "ROAMCHECK_SKIP=newest-python" in done.stderr) == (fails, fails)
 
 
 @pytest.mark.needs("bash")

@@ -423,10 +423,7 @@ class MemoTables(Translation):
             project = projection(tuple(slot for slot in reads if slot not in channels))
 
             def key(row: Row) -> Hashable:
-                parts = [project(row)]
-                for slot in channels:  # before Python 3.12, a comprehension costs another call
-                    parts.append(not values[row[slot]])
-                return tuple(parts)
+                return project(row), *[not values[row[slot]] for slot in channels]
 
             twin = extension.KeyFunction(project, channels, values) if native.is_built() else key
             self.key_functions[reads, channels] = twin

@@ -88,10 +88,7 @@ class PredicateMemo:
 
     def arguments(self, row: Sequence[int]) -> tuple[Value, ...]:
         """Return the values of the slots that the predicate reads."""
-        arguments = []
-        for slot in self.predicate.reads:  # before Python 3.12, a comprehension costs another call
-            arguments.append(self.values[row[slot]])
-        return tuple(arguments)
+        return tuple([self.values[row[slot]] for slot in self.predicate.reads])
 
 
 class PredicateMemos:

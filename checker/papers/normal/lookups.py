@@ -43,7 +43,6 @@ def values_at_hand(run: Callable[[], object]) -> list[Any]:
         return attach(frame, tracer)
 
     previous = sys.gettrace()
-    sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions
     sys.settrace(trace)
     try:
         with counting(None):  # an active counter ledger could replace our trace function
@@ -79,7 +78,7 @@ def with_parts(values: list[Any], names: list[str]) -> Iterator[Any]:
             if type(function := value.__wrapped__) is FunctionType:
                 values += [code.co_consts for code in nested_code(function.__code__)]
                 values += mentioned_globals(function).values()
-        elif issubclass(kind, dict):
+        elif issubclass(kind, dict | frozendict):
             values += [*value, *value.values()]
         elif module_origin(kind.__module__) is not Origin.DIAGNOSTIC:
             values += gc.get_referents(value)

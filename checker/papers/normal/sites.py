@@ -143,7 +143,7 @@ class UseSite:
         if (node := self.node) is None:
             return False
         if isinstance(node, ast.Name | ast.Attribute):
-            # Newer Pythons report the start of `for x in items` at `items`, so go up to the loop.
+            # Python reports the start of `for x in items` at `items`, so go up to the loop.
             loop = self.parents[node]
             if getattr(loop, "iter", None) is not node:
                 return False

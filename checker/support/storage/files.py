@@ -47,7 +47,7 @@ def _reading(name: str, limit: int) -> Iterator[Path]:
     where = printable(name)
     path = Path(name)
     try:
-        size = path.stat().st_size  # first: in Python 3.14+, `is_file` hides every error
+        size = path.stat().st_size  # first, since `is_file` hides every error
         if path.is_dir():
             raise FileError(f"{where}: is a folder; expected a file")
         if not path.is_file():

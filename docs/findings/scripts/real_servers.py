@@ -1,4 +1,4 @@
-"""For the scripts in this folder: real servers on loopback, and a proxy that cuts at a packet."""
+"""For the scripts in this folder: a real broker on loopback, and a proxy that cuts at a packet."""
 
 import asyncio
 import shutil
@@ -12,26 +12,18 @@ HOST = "127.0.0.1"
 PACKET_TYPES = {3: "PUBLISH", 5: "PUBREC", 6: "PUBREL", 7: "PUBCOMP"}
 
 
-def mosquitto():
+@asynccontextmanager
+async def mosquitto():
+    """Start mosquitto, and yield its port once it listens."""
     # Debian has /usr/sbin only on the PATH of root.
     program = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
-    return serve([program, "-c"], "listener {port} {host}\nallow_anonymous true\n")
-
-
-def redis_server():
-    return serve(["redis-server"], 'bind {host}\nport {port}\nsave ""\n')
-
-
-@asynccontextmanager
-async def serve(command, configuration):
-    """Start a server, and yield its port once it listens."""
     with socket.create_server((HOST, 0)) as unused:
         port = unused.getsockname()[1]
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "server.conf")
-        path.write_text(configuration.format(host=HOST, port=port))
+        path.write_text(f"listener {port} {HOST}\nallow_anonymous true\n")
         silence = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        with subprocess.Popen([*command, path], cwd=folder, **silence) as process:
+        with subprocess.Popen([program, "-c", path], cwd=folder, **silence) as process:
             try:
                 await until(lambda: is_listening(port))
                 yield port

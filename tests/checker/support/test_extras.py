@@ -18,7 +18,6 @@ def command(tmp_path):
     def command(origin, *, installer="pip", marker="none"):
         (tmp_path / "METADATA").write_text(
             'Name: roamcheck\nRequires-Dist: click\nRequires-Dist: z3>=4; extra == "guides"\n'
-            'Requires-Dist: old; python_version < "3.11" and extra == "guides"\n'
         )
         (tmp_path / "INSTALLER").write_text(installer)
         (tmp_path / marker).touch()
@@ -45,8 +44,8 @@ def test_repository_is_named_with_the_installed_commit(command):
     assert command(GIT, installer="uv") == [*["uv", "pip", "install", "--python"], PIP[0], FROM_GIT]
 
 
-def test_local_repository_is_named_with_a_host(command):
-    source = "roamcheck[guides] @ git+file://localhost/r.git@abc"
+def test_local_repository_is_named_by_its_url(command):
+    source = "roamcheck[guides] @ git+file:///r.git@abc"
     assert command({**GIT, "url": "file:///r.git"}) == [*PIP, source]
 
 

@@ -61,8 +61,7 @@ class QuickWire(Wire):
             # The record is immutable. Copy it anyway, or `is` would reveal that it is shared.
             return tuple.__new__(type(message), tuple.__iter__(message))
         # Always wrap sets in views that report every use, since the source does not show which
-        # messages hold a set. A plain set would hide `pop`, `dict.fromkeys` and, from Python 3.13,
-        # `list`.
+        # messages hold a set. A plain set would hide `pop`, `dict.fromkeys` and `list`.
         return super().for_handler(message, CHOICE_SETS)
 
 

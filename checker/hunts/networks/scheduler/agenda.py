@@ -91,8 +91,7 @@ class Agenda:
 
     def add(self, key: Key, window: TimeWindow) -> None:
         schedule = self.schedule if window.tag < self.instant_end else PUNCTUAL
-        now = self.layout.now
-        earliest = window.earliest if window.earliest > now else now  # `max` is slow before 3.13
+        earliest = max(self.layout.now, window.earliest)
         time, rank, choices = schedule.moment(key, window, earliest)
         if is_in_line(key, window):
             ahead = self.last.get(window.slot)

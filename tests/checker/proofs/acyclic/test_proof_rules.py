@@ -117,7 +117,6 @@ def test_the_premises_name_what_the_builder_sets(prove):
     assert any(each.endswith("it sets MODE, Router.limit") for each in verdict.premises)
 
 
-@pytest.mark.newest_python
 def test_the_router_is_proved_while_operands_are_exchanged(prove):
     verdict = prove(reject="if type(n) is not int or f'{sender}' != sender: self.forget()")
     assert (verdict.answer, verdict.raising) == (PROVED, ()), verdict
@@ -157,7 +156,6 @@ def test_a_next_hop_must_be_lower(prove, reject):
     assert blamed(prove(reject=reject)) == ("receive", NOT_LOWER)
 
 
-@pytest.mark.newest_python
 @pytest.mark.parametrize("test", ["type(n) is int and f'{sender}' == sender", "[*{1, 2}][0] == 2"])
 def test_a_branch_that_only_the_watch_can_see_is_taken(prove, test):
     assert blamed(prove(reject=f"if {test}: self.forget()")) == ("receive", RISES)

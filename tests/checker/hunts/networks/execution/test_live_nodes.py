@@ -181,7 +181,6 @@ def taking(members, first_of):
     return model_of(Taker, when_quiescent=[agree])
 
 
-@pytest.mark.newest_python
 @pytest.mark.parametrize("members", [(1, 2), ("a", "b")], ids=["numbers", "texts"])
 @pytest.mark.parametrize("way", FIRST_MEMBER)
 def test_every_way_to_read_a_received_set_gets_other_orders(way, members):

@@ -122,7 +122,7 @@ def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
     from different files can be equal.
     """
     for node, parents in syntax_at(code, offset):
-        # From Python 3.12 on, the position of a loop is that of its iterable.
+        # The position of a loop is that of its iterable.
         is_iterable = getattr(parents[node], "iter", None) is node
         match parents[node] if is_iterable else node:
             case ast.For(ast.Name(task), source, body, []) if only_cancels(body, task, is_logging):

@@ -64,15 +64,14 @@ def read_task(task: Any) -> dict[str, Any]:
     """Return the parts that a task has beyond those of a future.
 
     They are its coroutine, the future that it awaits, its pending and requested cancellations, and
-    its context. Each affects what the task does next. In Python 3.11, only `gc` shows the context.
+    its context. Each affects what the task does next.
     """
-    contexts = [part for part in gc.get_referents(task) if type(part) is Context]
     return {
         "_coro": task._coro,
         "_fut_waiter": task._fut_waiter,
         "_must_cancel": task._must_cancel,
         "cancelling()": asyncio.Task.cancelling(task),
-        "(contexts)": contexts,
+        "get_context()": asyncio.Task.get_context(task),
     }
 
 

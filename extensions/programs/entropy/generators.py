@@ -342,8 +342,7 @@ def call_method(
 
 
 def generator_changes() -> Iterator[Change]:
-    """Yield the patches of `random` that a step applies. Methods this Python lacks are skipped."""
+    """Yield the patches of `random` that a step applies."""
     yield class_change(_random.Random, NATIVE_METHODS)
     for (kind, name), method in PYTHON_METHODS.items():
-        if name in vars(kind):
-            yield code_change(vars(kind)[name], partial(call_method, method))
+        yield code_change(vars(kind)[name], partial(call_method, method))

@@ -84,7 +84,6 @@ def call_function(answer: Any, name: str, original: Any, /, *arguments: Any, **o
 
 
 def uuid_changes() -> Iterator[Change]:
-    """Yield the patches of `uuid` for a step. Versions 6 and 7 exist only from Python 3.14."""
+    """Yield the patches of `uuid` for a step."""
     for name, answer in FUNCTIONS.items():
-        if name in vars(uuid):
-            yield code_change(vars(uuid)[name], partial(call_function, answer, f"uuid.{name}"))
+        yield code_change(vars(uuid)[name], partial(call_function, answer, f"uuid.{name}"))

@@ -12,7 +12,6 @@ structs are private to CPython, so importing this module first tests their layou
 from __future__ import annotations
 
 import ctypes
-import gc
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from typing import Any
@@ -28,7 +27,6 @@ LIST_FIELDS = slice(3)  # ob_size, ob_item, allocated
 DEQUE_FIELDS = slice(6)  # from ob_size to state
 SET_TABLE, SET_SMALL_TABLE, SET_END = 3, 6, 22
 
-track = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyObject_GC_Track", ctypes.pythonapi))
 Words = ctypes.c_ssize_t * SET_END
 
 
@@ -44,10 +42,7 @@ def exchange_fields(fields: slice, first: object, second: object) -> None:
 
 
 def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None:
-    """Swap the sizes and hash tables of two dicts, but not their version tags.
-
-    Either dict may now be part of a reference cycle, so the garbage collector must track both.
-    """
+    """Swap the sizes and hash tables of two dicts, but not their version tags."""
     a, b = words(first), words(second)
     if a[DICT_VALUES]:  # an object's `__dict__`, whose values may be inside that object
         former = dict.copy(first)
@@ -61,9 +56,6 @@ def exchange_dicts(first: Any, second: Any, tables: slice = DICT_TABLES) -> None
         a[DICT_USED],
         a[tables],
     )
-    for table in (first, second):
-        if not gc.is_tracked(table):  # CPython need not track a dict of only scalars
-            track(table)
 
 
 def exchange_sets(first: Any, second: Any) -> None:
@@ -112,5 +104,5 @@ def has_known_layout() -> bool:
 if not has_known_layout():
     raise ModelError(
         "a Program cannot be checked on this build of Python, whose containers have an unknown"
-        " layout; use CPython 3.11 to 3.15"
+        " layout; use the standard build of CPython 3.15"
     )

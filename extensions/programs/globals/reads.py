@@ -49,7 +49,7 @@ ANY_ATTRIBUTE = ANY_GLOBAL | {"attrgetter", "vars", "__dict__", "__getattribute_
 # The instructions after `getattr` in a call like `getattr(a.raft, "term", None)`.
 CONSTANT_NAME = re.compile(
     r"LOAD_(FAST|FAST_BORROW|DEREF) (LOAD_ATTR )*LOAD_CONST "
-    r"((LOAD_(CONST|COMMON_CONSTANT|SMALL_INT)|BUILD_(LIST|MAP)) )?(PRE)?CALL"
+    r"((LOAD_(CONST|COMMON_CONSTANT|SMALL_INT)|BUILD_(LIST|MAP)) )?CALL"
 )
 
 
@@ -265,10 +265,7 @@ class Reads:
 
 
 def variables_of(instruction: dis.Instruction) -> tuple[str, ...]:
-    """Return the names of the variables that a load or store uses.
-
-    From Python 3.13, one instruction may load or store two.
-    """
+    """Return the names of the variables that a load or store uses. One instruction may use two."""
     value = instruction.argval
     return value if type(value) is tuple else (value,)
 
@@ -298,7 +295,7 @@ def attribute_names(code: CodeType, ignored: Collection[str] = ()) -> Iterator[s
     ignored = ignored and {*ignored} - assigned_variables(code)
     is_ignored = False
     for index, each in enumerate(instructions):
-        if each.opname not in ("LOAD_ATTR", "LOAD_METHOD") or each.is_jump_target:
+        if each.opname != "LOAD_ATTR" or each.is_jump_target:
             is_variable = each.opname.startswith(("LOAD_FAST", "LOAD_DEREF"))
             is_ignored = is_variable and variables_of(each)[-1] in ignored
         if is_ignored:

@@ -41,8 +41,5 @@ def excuse(task: Any) -> None:
 
 
 def is_excused(context: dict[str, Any]) -> bool:
-    """Return whether asyncio's error report `context` is about a hang-up that `excuse` allowed.
-
-    Only newer Pythons make this report.
-    """
+    """Return whether asyncio's error report `context` is about a hang-up that `excuse` allowed."""
     return "transport" in context and hasattr(context.get("exception"), "is_excused")

@@ -244,7 +244,7 @@ def may_use_set(frame: FrameType, program_class: type) -> bool:
     # Look for an existing set under the names that the code uses: among its globals, and in the
     # modules and classes that it can reach.
     values: list[Any] = [frame.f_globals.get(name) for name in names]
-    # Reading `f_locals` would keep the arguments alive, so a method's class is found by its name.
+    # A method's class is found by its name.
     values += frame.f_globals.get(frame.f_code.co_qualname.partition(".")[0]), program_class
     owners: list[object] = [value for value in values if issubclass(type(value), ModuleType)]
     owners += [base for value in values if issubclass(type(value), type) for base in value.__mro__]

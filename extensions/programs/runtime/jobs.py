@@ -130,15 +130,12 @@ class Job(Future[Any]):
 
     def initializer(self) -> Callable[[], object] | None:
         """Return the call of the executor's `initializer`, if it has one."""
-        executor = self.executor
-        if isinstance(executor, Workers):
+        if isinstance(self.executor, Workers):
             return None
-        if hasattr(executor, "_create_worker_context"):  # from Python 3.14
-            context = executor._create_worker_context()
-            function, arguments = context.initializer, context.initargs
-        else:
-            function, arguments = executor._initializer, executor._initargs
-        return None if function is None else partial(function, *arguments)
+        context = self.executor._create_worker_context()
+        if context.initializer is None:
+            return None
+        return partial(context.initializer, *context.initargs)
 
     def has_worker(self) -> bool:
         """Return whether the job is far enough ahead in its executor's queue to have a thread."""

@@ -28,7 +28,7 @@ from functools import cache
 from types import BuiltinFunctionType, CodeType, FrameType, MethodDescriptorType, ModuleType
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.analysis.operands import CALL, Operands, header_size, operands_in
+from roamcheck.nodes.analysis.operands import Operands, header_size, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import handler_effects
 from roamcheck.nodes.support.inspection import is_a
@@ -69,10 +69,7 @@ Site = tuple[CodeType, int]  # an instruction, by its offset
 # The access that each instruction makes to a name or to an item.
 NAMED = {"LOAD": Kind.READ, "STORE": Kind.STORE, "DELETE": Kind.STORE}
 TARGETS = ("ATTR", "GLOBAL", "DEREF", "SUBSCR")
-CALLS = (CALL, "CALL_KW")
-TRUTH_TESTS = ("_IF_TRUE", "_IF_FALSE", "_OR_POP", "TO_BOOL", "UNARY_NOT")
-# These instructions take the object of a `with` statement, or of a call such as `acquire`.
-LOCK_USES = ("BEFORE_WITH", "LOAD_SPECIAL", "LOAD_METHOD")
+CALLS = ("CALL", "CALL_KW")
 
 
 class Access(NamedTuple):
@@ -230,10 +227,10 @@ def is_held(lock: Any) -> bool:
 def is_watched(instruction: dis.Instruction) -> bool:
     name = instruction.opname
     verb, _, target = name.partition("_")
-    if name == "BINARY_OP":  # from Python 3.14, this also reads an item
+    if name == "BINARY_OP":  # of the operators, only `[]` reads an item
         return instruction.argrepr == "[]"
-    is_other = name in (*CALLS, *LOCK_USES, "BINARY_SUBSCR", "CONTAINS_OP", "GET_ITER")
-    return is_other or name.endswith(TRUTH_TESTS) or (verb in NAMED and target in TARGETS)
+    is_other = name in (*CALLS, "LOAD_SPECIAL", "CONTAINS_OP", "GET_ITER", "TO_BOOL")
+    return is_other or (verb in NAMED and target in TARGETS)
 
 
 @cache
@@ -284,7 +281,7 @@ class AccessWatch:
         if name in CALLS:
             count = instruction.argval + 2 + (name == "CALL_KW")  # with the function and its `self`
             self.note_call(*operands.read(frame, count))
-        elif name in LOCK_USES:
+        elif name == "LOAD_SPECIAL":  # takes the object of a `with` statement
             self.note_locks(*operands.read(frame, 1))
         elif target == "ATTR":
             self.note_attribute(operands.read(frame, 1)[0], instruction.argval, kind)

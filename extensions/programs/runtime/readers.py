@@ -96,21 +96,14 @@ def read_future(future: Any) -> tuple[object, ...]:
     return *flags, future._result, future._exception, future._cancel_message, callbacks, *errors
 
 
-def task_context(task: Any) -> Context | None:
-    """Return a task's context variables, for which Python 3.11 has no method."""
-    if sys.version_info >= (3, 12):
-        return asyncio.Task.get_context(task)
-    # The collector lists the task's own context before those of its callbacks.
-    return next((part for part in gc.get_referents(task) if type(part) is Context), None)
-
-
 def read_task(task: Any) -> tuple[object, ...]:
     """Return the whole state of a task, with counters and addresses removed from its name."""
     name = ARBITRARY_NAME.sub("", asyncio.Task.get_name(task))
     # Whether a cancellation is still to be thrown in, and how many have been requested.
     cancellation = task._must_cancel, asyncio.Task.cancelling(task)
+    context = asyncio.Task.get_context(task)
     # `_fut_waiter` is the future on which it is suspended.
-    return name, task._coro, task._fut_waiter, task_context(task), *cancellation, *read_future(task)
+    return name, task._coro, task._fut_waiter, context, *cancellation, *read_future(task)
 
 
 def read_context(context: Context) -> Iterable[object]:
@@ -141,7 +134,7 @@ def read_alias(alias: GenericAlias) -> Iterable[object]:
 
 
 def referents(value: object) -> list[object]:
-    """Return the objects that `value` refers to. Omit its class, which some Pythons list."""
+    """Return the objects that `value` refers to. Omit its class, which `gc` may list."""
     return [part for part in gc.get_referents(value) if part is not type(value)]
 
 

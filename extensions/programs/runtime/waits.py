@@ -150,7 +150,7 @@ class Waits:
             return f"{float(variables['delay']):g} s"
         if function in JOINS:
             futures = variables.get(JOINS[function])
-            # Since Python 3.12, `wait_for` runs a coroutine in the task that calls it.
+            # `wait_for` may hold a coroutine instead, which runs in the task that calls it.
             futures = [futures] if asyncio.isfuture(futures) else futures
             if isinstance(futures, list | set):
                 return self.futures_text(futures, callers, depth)

@@ -26,7 +26,6 @@ import gc
 import os
 import re
 import sqlite3
-import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import cache, partial
@@ -80,10 +79,6 @@ from .statements import (
 
 Base: Any = sqlite3.Connection
 BaseCursor: Any = sqlite3.Cursor
-PARAMETERS = (
-    *("timeout", "detect_types", "isolation_level", "check_same_thread", "factory"),
-    *("cached_statements", "uri"),
-)
 OBSERVERS = ("set_authorizer", "set_progress_handler", "set_trace_callback")
 SETTERS = (
     *("create_function", "create_aggregate", "create_window_function", "create_collation"),
@@ -142,9 +137,9 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
     Stored traces identify the class by the name of its last base, so keep that base last.
     """
 
-    def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
+    def __init__(self, database: Any, **options: Any) -> None:
         """Open the file on the program's disk. The first statement that needs its data loads it."""
-        options = with_owner(self, arguments, options)
+        options = with_owner(self, options)
         session = self._session = open_session(os.fsdecode(database), options.pop("uri", False))
         options["cached_statements"] = 0  # a cached EXPLAIN would miss a change of the schema
         super().__init__(":memory:", **options)
@@ -173,13 +168,13 @@ class Connection(Shortcuts, Mirror, sqlite3.Connection):
     def __setattr__(self, name: str, value: Any) -> None:
         """Set an attribute, and update the file if that commits or begins a transaction.
 
-        `isolation_level = None` commits. From Python 3.12, `autocommit = True` commits an open
-        transaction, and `autocommit = False` begins one if none is open.
+        `isolation_level = None` commits. `autocommit = True` commits an open transaction, and
+        `autocommit = False` begins one if none is open.
         """
         assign = partial(super().__setattr__, name, value)
         if name == "isolation_level" and value is None:
             Connection.commit(self)
-        elif name == "autocommit" and hasattr(Base, name) and value is self.in_transaction:
+        elif name == "autocommit" and value is self.in_transaction:
             if self._session.lock >= WRITING and self._session.is_commit_blocked():
                 refuse_sql("sets autocommit while a reader blocks the commit", "commit first")
             perform(self, Prepared("COMMIT" if value else "BEGIN"), (), assign)
@@ -262,8 +257,8 @@ class MemoryConnection(Shortcuts, ShowsContents, sqlite3.Connection):
 
     _stored_label = ""  # traces label it like a class of the standard library
 
-    def __init__(self, database: Any, *arguments: Any, **options: Any) -> None:
-        options = with_owner(self, arguments, options)
+    def __init__(self, database: Any, **options: Any) -> None:
+        options = with_owner(self, options)
         if match := SHARED_MEMORY.match(name := os.fsdecode(database)):
             # All programs in this process, and all their copies, would share a database of this
             # name. So make the name unique with the address of `life`, an object that identifies
@@ -384,8 +379,7 @@ class Cursor(sqlite3.Cursor):
         size = self.arraysize if size is None else size
         if size > 0:
             return [*islice(rows_of(self), size)]
-        # Whether a size below 1 means all rows or none depends on the release of Python.
-        return list(fetch(self, partial(super().fetchmany, size)))
+        return super().fetchmany(size)  # fetches no row, but rejects a negative size
 
     @override
     def fetchall(self) -> list[Any]:
@@ -629,7 +623,7 @@ def noting_results(session: Session, function: Callable[..., object]) -> Callabl
     return call
 
 
-for setter in filter(vars(Base).__contains__, SETTERS):
+for setter in SETTERS:
     setattr(Connection, setter, recording(setter))
     setattr(MemoryConnection, setter, in_own_thread(Base, setter))
 for checked in ("commit", "rollback", "close", "__exit__", "blobopen", "serialize", "deserialize"):
@@ -642,24 +636,18 @@ for checked in (*EXECUTORS, "fetchone", "fetchmany", "fetchall", "__next__", "cl
 
 
 @calls.replaces("connect", module=sqlite3)
-def connect(database: Any, *arguments: Any, **options: Any) -> Any:
+def connect(database: Any, **options: Any) -> Any:
     """Replace `sqlite3.connect`: return one of our connections, combined with any `factory`."""
-    if arguments and sys.version_info >= (3, 15):  # as the real function does from then on
-        raise TypeError("connect() takes at most 1 positional argument")
-    options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     own = Connection if names_a_file(database) else MemoryConnection
     return combined(options.pop("factory", Base), own)(database, **options)
 
 
-def with_owner(
-    connection: Shortcuts, arguments: tuple[object, ...], options: dict[str, Any]
-) -> dict[str, Any]:
-    """Give the connection an `Owner` if it checks threads, and return all its options by name.
+def with_owner(connection: Shortcuts, options: dict[str, Any]) -> dict[str, Any]:
+    """Give the connection an `Owner` if it checks threads, and return the options for `sqlite3`.
 
     Executor jobs get no real thread here, so `sqlite3`'s own `check_same_thread` is turned off. The
     `Owner` remembers the simulated thread, and raises in other threads.
     """
-    options = dict(zip(PARAMETERS, arguments, strict=False)) | options
     if options.get("check_same_thread", True):
         connection._owner = Owner()
     return options | {"check_same_thread": False}  # the checker may compare it in another thread

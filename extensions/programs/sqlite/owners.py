@@ -15,7 +15,6 @@ from __future__ import annotations
 import sqlite3
 import sys
 import threading
-from inspect import CO_OPTIMIZED
 from types import FrameType
 
 from roamcheck.nodes.support.inspection import own_dict
@@ -90,10 +89,7 @@ def is_opened_per_thread(frame: FrameType | None) -> bool:
 def tells_threads_apart(frame: FrameType) -> bool:
     """Return whether a frame's code uses a thread's identity, or a `threading.local`."""
     names = frame.f_code.co_names
-    variables = frame.f_locals
-    values = [*variables.values(), *(frame.f_globals.get(name) for name in names)]
-    if type(variables) is dict and frame.f_code.co_flags & CO_OPTIMIZED:
-        variables.clear()  # before Python 3.13 it is a copy, which would keep the values alive
+    values = [*frame.f_locals.values(), *(frame.f_globals.get(name) for name in names)]
     # Also look at the attributes that the code names, such as `self.local`, on each value and on
     # its classes.
     for value in [*values]:

@@ -379,8 +379,8 @@ def data_of(connection: Mirror) -> object:
 
 
 def is_legacy(connection: Mirror) -> bool:
-    """Return whether `isolation_level` controls its transactions, as always in Python 3.11."""
-    return getattr(connection, "autocommit", -1) == -1
+    """Return whether `isolation_level` controls its transactions, and not `autocommit`."""
+    return connection.autocommit == sqlite3.LEGACY_TRANSACTION_CONTROL
 
 
 def defers_foreign_keys(connection: Mirror) -> bool:

@@ -109,7 +109,6 @@ def gate(program, prop=is_right, **options):
     return check(Network({"a": program}, always=[prop]), deviations=1, first=True, **options)
 
 
-@pytest.mark.newest_python
 @pytest.mark.parametrize(
     "limit",
     sample([counted, remainder, truth, ranged, deadline, whole_seconds, date, age, timer], rows=1),

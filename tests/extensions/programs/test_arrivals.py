@@ -57,7 +57,6 @@ def assumptions(result):
     return result.to_json()["program_assumptions"]
 
 
-@pytest.mark.newest_python
 @pytest.mark.parametrize("pause", [0, 1])
 def test_consecutive_writes_arrive_in_every_grouping(pause):
     groupings = ["a_b_c", "ab_c", "a_bc", "abc"]

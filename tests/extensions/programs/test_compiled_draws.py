@@ -10,7 +10,7 @@ from roamcheck import ModelError
 from support.one_program import OneProgram
 from support.tables import sample
 
-pytest.importorskip("cryptography")  # the newest Python is tested without the extras
+pytest.importorskip("cryptography")
 
 PRIMITIVES = "cryptography.hazmat.primitives"
 IMPORTS = f"""\

@@ -7,8 +7,6 @@ import pytest
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs.globals import containers
 
-pytestmark = pytest.mark.newest_python
-
 
 @pytest.mark.parametrize(
     ("right", "wrong"),
@@ -23,5 +21,5 @@ pytestmark = pytest.mark.newest_python
     ],
 )
 def test_a_misplaced_field_is_refused_on_import(right: str, wrong: str) -> None:
-    with pytest.raises(ModelError, match="unknown layout; use CPython"):
+    with pytest.raises(ModelError, match="unknown layout; use the standard"):
         exec(inspect.getsource(containers).replace(right, wrong), {})

@@ -10,8 +10,6 @@ import pytest
 from roamcheck.programs.runtime.time.decisions import DecisionWatch
 from roamcheck.programs.runtime.time.tracing import tracing
 
-pytestmark = pytest.mark.newest_python
-
 
 class Scope:
     def returns(self):

@@ -65,7 +65,6 @@ def test_a_long_check_advises_once_and_repeats_what_is_left(beats, monkeypatch, 
     assert ("Endless timers from gated.py:" in note) == beats
 
 
-@pytest.mark.newest_python
 def test_the_command_finds_a_bug_at_its_level_and_saves_a_trace_that_replays(tmp_path):
     def run(level):
         options = ["--deviations", level, "--json", "-", "--traces", str(tmp_path)]
@@ -213,7 +212,7 @@ def test_deviations_get_at_most_half_of_a_search(examples, levels):
 
 
 def test_only_one_seed_of_a_sweep_runs_the_levels():
-    pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
+    pytest.importorskip("pyarrow")
     from roamcheck.checker.sweeps.plans.rows import JobLimits
 
     limits = JobLimits(max_states=1, strategy="swarm", examples=4, max_steps=20)

@@ -6,8 +6,6 @@ from roamcheck.app.cli.terminal import report
 from roamcheck.programs.searches.deviations import progress
 from roamcheck.programs.searches.deviations.levels import DeviationSearch
 
-pytestmark = pytest.mark.newest_python
-
 
 def level_one(done, known, known_at_first=100):
     search = DeviationSearch(2)

@@ -11,8 +11,6 @@ from roamcheck import check
 from roamcheck.programs.runtime.discarded import COPIES, unobserved
 from support.one_program import OneProgram
 
-pytestmark = pytest.mark.newest_python
-
 EXAMPLES = Path(__file__).parents[3] / "examples"
 CLEANS_UP = """
 loop = asyncio.get_running_loop()

@@ -2,7 +2,6 @@
 
 import os
 import random
-import sys
 import time
 from datetime import datetime
 from itertools import product
@@ -151,8 +150,7 @@ def test_the_real_functions_are_back_after_a_step():
 
 
 def test_identifiers_differ_also_after_a_restart(tmp_path):
-    ordered = "uuid.uuid7()" if sys.version_info >= (3, 14) else "uuid.uuid1()"
-    body = f"self.seen = (*self.seen, uuid.uuid4(), uuid.uuid1(), {ordered})"
+    body = "self.seen = (*self.seen, uuid.uuid4(), uuid.uuid1(), uuid.uuid7())"
     members = "def __init__(self): self.seen = ()\ndurable = ('seen',)\n"
     expected = "len({*subject.seen}) == len(subject.seen)"
     assert OneProgram(body, expected, members=members, options="crashes=1,").check(tmp_path).ok

@@ -79,7 +79,6 @@ def test_names_bound_during_a_step_are_the_real_ones(during_a_step):
     assert {type(module) for module in modules} == {type(sys)}
 
 
-@pytest.mark.newest_python
 def test_code_that_has_run_often_gets_the_real_names_too(during_a_step):
     def look_up():
         return socket.socket, socket.socketpair, asyncio.Task, time.monotonic

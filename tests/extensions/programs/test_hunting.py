@@ -198,7 +198,7 @@ def test_workers_make_the_same_runs():
 
 @pytest.mark.slow
 def test_the_trace_of_a_sweep_replays(tmp_path):
-    pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
+    pytest.importorskip("pyarrow")
     target = f"{__file__}:greeters"
     command("sweep", target, "--nodes=2", "--seeds=4", "--master=none", "--out", tmp_path / "out")
     trace = min(tmp_path.glob("out/findings/**/*.jsonl"))

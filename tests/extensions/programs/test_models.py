@@ -1,6 +1,5 @@
 """The verdicts of whole programs, with and without their planted bugs."""
 
-import sys
 from pathlib import Path
 
 import pytest
@@ -40,8 +39,3 @@ def test_lock_service(parameters, expected):
 @pytest.mark.parametrize(("durable", "expected"), [(True, []), (False, ["at_most_once"])])
 def test_a_client_that_reconnects_pays_twice_unless_the_server_remembers(durable, expected):
     assert violated("reconnecting_client", durable=durable) == expected
-
-
-def test_only_an_overlap_shows_that_wait_for_swallows_a_cancellation():
-    assert violated("swallowed_cancel") == (["stops"] if sys.version_info < (3, 12) else [])
-    assert violated("swallowed_cancel", overlaps=0) == []

@@ -4,7 +4,6 @@ An *outcome* is the programs' logs at the end. The search is watched through a p
 may reach more than the oracle, which delays no timers and merges no writes.
 """
 
-import sys
 from unittest.mock import patch
 
 import pytest
@@ -97,10 +96,7 @@ def first_seed(client, fault):
 
 def test_a_late_reply_meets_its_timer_in_a_busy_loop():
     outcomes = compare(draw_service(first_seed(await_future, None)))
-    expected = {("future",), ("timeout",)}
-    if sys.version_info < (3, 12):  # a later `wait_for` returns in the very next iteration
-        expected.add(("future for a cancelled future", "timeout"))
-    assert {client[1:] for _, client in outcomes} == expected
+    assert {client[1:] for _, client in outcomes} == {("future",), ("timeout",)}
 
 
 def test_a_delay_brings_two_replies_together():

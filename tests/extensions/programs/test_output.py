@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import re
 import sys
 import warnings
 
@@ -73,8 +72,8 @@ def test_steps_that_only_open_or_close_connections_share_a_line():
     nodes = {"client": Eager(), "server": Server()}
     network = Network(nodes, transport="tcp", always=[second_is_silent])
     (trace,) = check(network, first=True, audit=0).traces.values()
-    # A newer Python closes the first connection, whose writer has been dropped.
-    assert re.search(r"client and server open (and close )?connections \(steps 1–", str(trace))
+    # asyncio closes the first connection, whose writer has been dropped.
+    assert "client and server open and close connections (steps 1–" in str(trace)
 
 
 def test_an_accept_that_changes_an_attribute_is_not_folded():

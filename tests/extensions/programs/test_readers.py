@@ -11,8 +11,6 @@ from roamcheck import Program
 from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
 from roamcheck.nodes.objects.references import References
 
-pytestmark = pytest.mark.newest_python
-
 VARIABLE = contextvars.ContextVar("variable")
 
 

@@ -75,7 +75,7 @@ class Tally:
 
 
 def check_orm(folder, *options):
-    pytest.importorskip("sqlalchemy")  # the newest Python is tested without the extras
+    pytest.importorskip("sqlalchemy")
     (folder / "orm.py").write_text(ORM)
     done = roamcheck("check", "orm.py", "--strict", *options, cwd=folder)
     return done.returncode, " ".join(done.stdout.split())

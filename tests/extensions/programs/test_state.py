@@ -96,7 +96,6 @@ def reactions_by_two_histories(monkeypatch, network):
     [
         "lock_service",
         pytest.param("reconnecting_client", marks=pytest.mark.slow),
-        pytest.param("swallowed_cancel", marks=pytest.mark.slow),
     ],
 )
 def test_states_that_two_histories_reach_react_alike(monkeypatch, model):

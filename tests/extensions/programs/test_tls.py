@@ -164,7 +164,7 @@ def exchange(client, server, **options):
 )
 def test_a_request_is_answered_under_a_stated_assumption(client, server):
     if client != "start_tls":
-        pytest.importorskip(client)  # the newest Python is tested without the extras
+        pytest.importorskip(client)
     result = check(exchange(client, server))
     assert result.properties["answered"].status == "holds", result
     owners = "client" if server == "plain" else "client, server"

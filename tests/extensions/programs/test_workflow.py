@@ -99,7 +99,7 @@ def test_a_check_that_has_its_answer_suggests_no_search(tmp_path, monkeypatch, o
 
 @pytest.mark.parametrize("limit", [[], pytest.param(["--max-states=99"], marks=pytest.mark.slow)])
 def test_a_sweep_of_programs_says_how_to_sample_sooner(tmp_path, limit):
-    pytest.importorskip("pyarrow")  # the newest Python is tested without the extras
+    pytest.importorskip("pyarrow")
     words = [MODEL, "--set=client=False", "--master=none", f"--out={tmp_path / 'out'}", *limit]
     result = CliRunner().invoke(sweep_command, words)
     assert result.exit_code == 0

@@ -71,7 +71,7 @@ def is_users_recv() -> bool:
 def read_stream(_node: object, reader: Any, n: int = -1) -> Any:
     """Replace `StreamReader.read`.
 
-    This is no coroutine, because only the call shows who reads: `wait_for` may await the result in
+    This is no coroutine, because only the call shows who reads: `gather` may await the result in
     a task of its own.
     """
     transport = reader._transport

@@ -217,7 +217,6 @@ class PlainSession:
     version = unanswerable("version")
     shared_ciphers = unanswerable("shared_ciphers")
     get_channel_binding = unanswerable("get_channel_binding")
-    # Newer versions of Python have these too.
     get_verified_chain = unanswerable("get_verified_chain")
     get_unverified_chain = unanswerable("get_unverified_chain")
     group = unanswerable("group")

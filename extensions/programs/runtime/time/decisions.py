@@ -32,7 +32,7 @@ from types import (
 )
 from typing import Any
 
-from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
+from roamcheck.nodes.analysis.operands import Operands, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.support.per_thread import PerThread
 from roamcheck.programs.runtime.precision import Precision
@@ -61,7 +61,7 @@ MATCHING = {"search", "match", "fullmatch", "findall", "finditer", "split", "sub
 # These functions compare their first argument with something, or take it apart.
 KEYED = {"get", "setdefault", "add", "pop", "remove", "discard", "index", "count", "hash", "divmod"}
 KEYED |= {"startswith", "endswith", "find", "lt", "le", "eq", "ne", "ge", "gt", "sub"}
-CALLS = {CALL, "CALL_KW", "CALL_FUNCTION_EX"}
+CALLS = {"CALL", "CALL_KW", "CALL_FUNCTION_EX"}
 WATCH = PerThread["DecisionWatch"]()
 
 
@@ -113,21 +113,14 @@ TESTS: dict[str, tuple[int, Callable[..., bool]]] = {
     "FORMAT_WITH_SPEC": (2, formats_field),
     "SET_ADD": (1, is_key),
     **dict.fromkeys(("CONTAINS_OP", "MAP_ADD"), (2, is_key)),
-    **dict.fromkeys(("BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"), (2, subscripts)),
-    **dict.fromkeys(("LOAD_ATTR", "LOAD_METHOD", "UNPACK_SEQUENCE"), (1, takes_field)),
+    **dict.fromkeys(("STORE_SUBSCR", "DELETE_SUBSCR"), (2, subscripts)),
+    **dict.fromkeys(("LOAD_ATTR", "UNPACK_SEQUENCE"), (1, takes_field)),
 }
-WITH_SPEC = 4  # the flag of FORMAT_VALUE that says it has a format spec, before Python 3.13
-
-
-def kind_of(instruction: dis.Instruction) -> str:
-    if instruction.opname == "FORMAT_VALUE" and (instruction.arg or 0) & WITH_SPEC:
-        return "FORMAT_WITH_SPEC"
-    return instruction.opname
 
 
 @cache
 def candidates_in(code: CodeType) -> dict[int, Operands]:
-    return operands_in(code, lambda each: kind_of(each) in TESTS or each.opname in CALLS)
+    return operands_in(code, lambda each: each.opname in TESTS or each.opname in CALLS)
 
 
 def is_watched(frame: FrameType) -> bool:
@@ -167,7 +160,7 @@ class DecisionWatch:
     def is_decision(self, frame: FrameType, operands: Operands) -> bool:
         instruction = operands.instruction
         if instruction.opname not in CALLS:
-            count, test = TESTS[kind_of(instruction)]
+            count, test = TESTS[instruction.opname]
             is_operator = instruction.opname == "BINARY_OP"
             argument = instruction.argrepr if is_operator else instruction.argval
             return test(argument, *operands.read(frame, count))

@@ -2,7 +2,7 @@
 
 A stand-in cannot itself see two uses that give it away. One is `type(t)`. The other is C code that
 rejects it with an error, which the program may catch. This module watches for both, through
-`sys.monitoring` or, on Python 3.11, through `tracing`.
+`sys.monitoring`.
 
 After either use, the model could differ from a real run. So `clock.need_plainer()` restarts the
 search with readings that are more like real numbers. That is always safe, but costs states.
@@ -14,18 +14,16 @@ import asyncio
 import re
 import sys
 import threading
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dis import opmap
-from functools import cache, partial
+from functools import cache
 from json import JSONDecodeError
 from types import CodeType, FrameType, TracebackType
-from typing import Any, Self, override
 
-from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
-from roamcheck.nodes.recording import MONITORING, claim_tool
+from roamcheck.nodes.recording import claim_tool
 
 from .stand_ins import INDIFFERENT, STAND_INS, Source
-from .tracing import FrameWatch, tracing
 from .uses import module_of
 
 NAMED = re.compile(rf"\b({'|'.join(kind.__name__ for kind in STAND_INS)})\b")
@@ -42,44 +40,36 @@ UNRELATED_VALUES = re.compile(
 )
 # At these instructions, an error comes from a `raise` statement or from what the frame awaits.
 PASSING_ON = {
-    opmap.get(name)
+    opmap[name]
     for name in ("RAISE_VARARGS", "RERAISE", "SEND", "YIELD_VALUE", "RESUME", "RETURN_GENERATOR")
 }
 
 
 class Watched(threading.local):
-    step: ExitStack | None = None  # the `Watchable` of the step that this thread runs, if any
+    is_in_step = False  # whether this thread is inside `watchable`
     clock: Source | None = None  # the clock to notify, once the watch has begun
 
 
 WATCHED = Watched()
 
 
-class Watchable(ExitStack):
-    """A context manager for one step, within which `watch` may be called.
-
-    Watching is slow, so it begins only on demand. Leaving this stack ends the watch.
-    """
-
-    @override
-    def __enter__(self) -> Self:
-        WATCHED.step = self
-        return self
-
-    @override
-    def __exit__(self, *error: Any) -> None:
-        WATCHED.step = WATCHED.clock = None
-        super().__exit__(*error)
+@contextmanager
+def watchable() -> Iterator[None]:
+    """Let `watch` begin a watch during the block, which is one step, and end the watch after it."""
+    WATCHED.is_in_step = True
+    try:
+        yield
+    finally:
+        WATCHED.is_in_step = False
+        WATCHED.clock = None
 
 
 def watch(clock: Source) -> None:
     """Until the step ends, tell `clock` if code may have told a reading from a real number."""
-    if WATCHED.step is None or WATCHED.clock is not None:
+    if not WATCHED.is_in_step or WATCHED.clock is not None:
         return
     WATCHED.clock = clock
-    if MONITORING is None:  # before Python 3.12
-        WATCHED.step.enter_context(tracing(partial(frame_watch, clock), clock.need_plainer))
-    elif clock_tool() is None:  # nothing can be watched, so assume the worst
+    if clock_tool() is None:  # nothing can be watched, so assume the worst
         clock.need_plainer()
 
 
@@ -116,17 +106,8 @@ def names_stand_in(error: BaseException) -> bool:
     return NAMED.search(text_of(error)) is not None
 
 
-@cache
-def is_indifferent(module: object) -> bool:
-    """Return whether a module, such as asyncio, is known to treat a reading like a float."""
-    return f"{module}.".startswith(INDIFFERENT)
-
-
 def may_call_type(code: CodeType) -> bool:
     return "type" in code.co_names or "type" in code.co_varnames
-
-
-# ---- from Python 3.12 ----------------------------------------------------------------------------
 
 
 @cache
@@ -136,18 +117,18 @@ def clock_tool() -> int | None:
     if tool is not None:
         # RAISE events stay on for good, since each change makes Python discard its specialized
         # bytecode.
-        MONITORING.set_events(tool, MONITORING.events.RAISE)
+        sys.monitoring.set_events(tool, sys.monitoring.events.RAISE)
     return tool
 
 
 def prepare(frame: FrameType) -> None:
     """Turn on call events for a frame's code, before that code first runs.
 
-    These events are slow, so only code that mentions `type` gets them. On Python 3.11, do nothing.
+    These events are slow, so only code that mentions `type` gets them.
     """
     is_suspect = may_call_type(frame.f_code) and not module_of(frame).startswith(INDIFFERENT)
     if is_suspect and (tool := clock_tool()) is not None:
-        MONITORING.set_local_events(tool, frame.f_code, MONITORING.events.CALL)
+        sys.monitoring.set_local_events(tool, frame.f_code, sys.monitoring.events.CALL)
 
 
 def on_call(code: CodeType, offset: int, function: object, argument: object) -> None:
@@ -162,35 +143,3 @@ def on_raise(code: CodeType, offset: int, error: BaseException) -> None:
         return
     if may_be_rejection(error, error.__traceback__):
         WATCHED.clock.need_plainer()
-
-
-# ---- Python 3.11 ---------------------------------------------------------------------------------
-
-
-@cache
-def calls_of_one(code: CodeType) -> dict[int, Operands]:
-    return operands_in(code, lambda each: each.opname == CALL and each.arg == 1)
-
-
-def is_calling_type(frame: FrameType) -> bool:
-    """Return whether a traced frame is about to call `type` with a reading."""
-    if (call := calls_of_one(frame.f_code).get(frame.f_lasti)) is None:
-        return False
-    function, argument = call.read(frame, 2)
-    return function is type and issubclass(type(argument), STAND_INS)
-
-
-def frame_watch(clock: Source, frame: FrameType) -> FrameWatch | None:
-    """Return a tracer that looks for `type(reading)` and rejected readings in a frame, or None.
-
-    Python 3.11 has no event for a call of a class, so the tracer inspects instructions.
-    """
-    if is_indifferent(frame.f_globals.get("__name__")):
-        return None
-
-    def observe(frame: FrameType, event: str, argument: Any) -> None:
-        is_type_test = event == "opcode" and is_calling_type(frame)
-        if is_type_test or (event == "exception" and may_be_rejection(*argument[1:])):
-            clock.need_plainer()
-
-    return FrameWatch(observe, needs_instructions=may_call_type(frame.f_code))

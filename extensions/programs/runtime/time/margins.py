@@ -25,7 +25,6 @@ from .tracing import FrameWatch, tracing
 
 RANGE_ITERATOR = type(iter(range(0)))
 LARGEST = 1e30  # leaves out infinity, and the integers that no float can hold
-TRUTH_TESTS = ("IF_TRUE", "IF_FALSE", "_OR_POP", "TO_BOOL", "UNARY_NOT")  # opname suffixes
 
 
 class Limit(NamedTuple):
@@ -101,7 +100,7 @@ def decisions_in(code: CodeType, _file: str) -> dict[int, tuple[str, Operands]]:
 def is_decision(instruction: dis.Instruction) -> bool:
     if instruction.opname == "BINARY_OP":
         return instruction.argrepr in ("%", "%=")
-    return instruction.opname.endswith(("COMPARE_OP", "FOR_ITER", *TRUTH_TESTS))
+    return instruction.opname in ("COMPARE_OP", "FOR_ITER", "TO_BOOL")
 
 
 def margin_of(frame: FrameType, operands: Operands) -> Margin | None:
@@ -114,7 +113,7 @@ def margin_of(frame: FrameType, operands: Operands) -> Margin | None:
         if is_number(number) and is_number(modulus) and modulus > 0:
             return Margin(modulus - number % modulus, may_be_count(number))
         return None
-    # From Python 3.15, a loop's iterator is second on the stack, below an index.
+    # A loop's iterator is second on the stack, below an index.
     (value,) = operands.read(frame, 1) or operands.read(frame, 2)
     if type(value) is RANGE_ITERATOR:
         return Margin(value.__length_hint__(), may_be_count=True)  # type: ignore[attr-defined]

@@ -42,7 +42,6 @@ RELAYS = (
     "roamcheck.programs.entropy.serving.",
     "roamcheck.nodes.guards.stubs.",
 )
-COMPREHENSIONS = ("<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>")
 NO_PROGRAM = "takes no program; let it take the one whose time it means"
 NO_COMMON_CLOCK = (
     "its programs share no clock; set latency to give them one, pass --deviations 1, or let it take"
@@ -293,7 +292,7 @@ def is_relay(frame: FrameType) -> bool:
 def subjects(frame: FrameType) -> list[object]:
     """Return what a call works on: a method's `self`, or else its arguments and closure."""
     code = frame.f_code
-    if code.co_name in COMPREHENSIONS:  # a part of the enclosing function
+    if code.co_name == "<genexpr>":  # a part of the enclosing function
         return []
     names = (*code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], *code.co_freevars)
     variables = frame.f_locals

@@ -1,7 +1,7 @@
 """Trace a program's bytecode instructions with `sys.settrace`, to see how it uses the time.
 
 Python has only one trace function. So events are also passed to the previous trace function, which
-may belong to a debugger, coverage.py, the checker's `Recorder` or an enclosing call of `tracing`.
+may belong to a debugger, coverage.py or an enclosing call of `tracing`.
 """
 
 from __future__ import annotations
@@ -11,8 +11,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType
 from typing import Any, NamedTuple
-
-from roamcheck.nodes.recording import ACTIVE
 
 Tracer = Callable[[FrameType, str, Any], Any]
 # The checker enters user code through these functions, so frames further out are not traced.
@@ -46,7 +44,7 @@ def frame_tracer(watch: FrameWatch, frame: FrameType, other: Tracer | None) -> T
             frame.f_trace_lines = had_lines
             frame.f_trace_opcodes = had_opcodes
 
-    frame.f_trace = trace  # newer Pythons report instructions only if `f_trace` is set
+    frame.f_trace = trace  # Python reports instructions only if `f_trace` is set
     # Trace events are slow, so ask only for the events that `watch` or `other` needs.
     frame.f_trace_lines = had_lines and other is not None
     frame.f_trace_opcodes = had_opcodes or watch.needs_instructions
@@ -64,19 +62,15 @@ def tracing(
     With `has_begun`, the step's frames that are already running are traced too. `give_up` is called
     if events were missed.
 
-    The previous trace function still gets its events. The checker's C recorder gets them through
-    its Python version.
+    The previous trace function still gets its events.
     """
     previous: Any = sys.gettrace()
-    recorder = ACTIVE.value  # notes which code the search has reached
-    is_native = previous is not None and recorder is not None and previous is recorder.native_tracer
-    other: Any = recorder.trace_call if recorder is not None and is_native else previous
 
     def trace_call(frame: FrameType, event: str, argument: Any) -> Tracer | None:
         """Pass a new frame to the previous tracer, and add our own if `watch_of` selects it."""
         local: Tracer | None = None
-        if other is not None:
-            local = other(frame, event, argument)
+        if previous is not None:
+            local = previous(frame, event, argument)
             if sys.gettrace() is not trace_call:  # coverage.py installs itself when it is called
                 sys.settrace(trace_call)
         watch = watch_of(frame)
@@ -85,17 +79,13 @@ def tracing(
     frame = sys._getframe() if has_begun else None
     while frame is not None and frame.f_code.co_qualname not in ENTRIES:
         if (watch := watch_of(frame)) is not None:
-            frame_tracer(watch, frame, other(frame, "call", None) if is_native else frame.f_trace)
+            frame_tracer(watch, frame, frame.f_trace)
         frame = frame.f_back
-    # Python 3.12 reports no instructions at all, unless some frame has asked before `settrace`.
-    sys._getframe().f_trace_opcodes = True
     sys.settrace(trace_call)
     try:
         yield
     finally:
         if sys.gettrace() is not trace_call:  # a breakpoint or a stack overflow has ended the watch
             give_up()
-        elif is_native:
-            previous.install()
         else:
             sys.settrace(previous)

@@ -48,7 +48,7 @@ def draw_run(seed):
         call = draw.choice(FORMS).format(draw.choice(STATEMENTS))
         if draw.random() < 0.4:
             call = draw.choice(CALLS)
-        if hasattr(sqlite3.Connection, "autocommit") and draw.random() < 0.05:
+        if draw.random() < 0.05:
             call = f"setattr(db, 'autocommit', {draw.choice([True, False])})"
         calls.append((draw.randrange(2), call.format(k=draw.randrange(5), step=step)))
     calls += [(0, "cursor.close()"), (0, "db.close()"), (1, "rows_in_copy(path, '')")]

@@ -16,7 +16,7 @@ SUSPENDS = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR  # a call does not y
 
 
 def nested_code(code: CodeType) -> Iterator[CodeType]:
-    """Yield `code` and the code of the functions and comprehensions inside it."""
+    """Yield `code` and the code of the functions and generator expressions inside it."""
     yield code
     for constant in code.co_consts:
         if isinstance(constant, CodeType):

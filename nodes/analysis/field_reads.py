@@ -95,9 +95,7 @@ def field_getter(fields: tuple[str, ...], kind: type) -> Callable[[Any], tuple[A
     shadowing = computed if kind.__dictoffset__ else []
 
     def get_fields(node: Any) -> tuple[Any, ...]:
-        parts = []
-        for name in stored:  # before Python 3.12, a comprehension costs another call
-            parts.append(getattr(node, name, ABSENT))
+        parts = [getattr(node, name, ABSENT) for name in stored]
         for name in shadowing:
             parts.append(vars(node).get(name, ABSENT))
         return tuple(parts)

@@ -2,7 +2,7 @@
 
 The checker uses this when the user's code compares nodes with `is`. `a is b` becomes `(a, b) in
 test`, and `a is not b` becomes `(a, b) not in test`. The later instructions move, so the jumps, the
-line table and the exception table are rebuilt, in the formats of CPython 3.11 and later.
+line table and the exception table are rebuilt.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def redirect_is(code: CodeType, test: Container[tuple[Any, Any]]) -> CodeType:
     if not sites:
         return code
     chunks = [
-        membership_test(len(constants), op.arg or 0) if op.offset in sites else assemble(code, op)
+        membership_test(len(constants), op.arg or 0) if op.offset in sites else assemble(op)
         for op in ops
     ]
     starts = [0, *accumulate(map(len, chunks))]
@@ -75,18 +75,17 @@ def instruction(opcode: int, argument: int, width: int = 1) -> bytes:
     return bytes([*(byte for part in high for byte in (EXTENDED_ARG, part)), opcode, low])
 
 
-def caches(code: CodeType, op: Instruction) -> bytes:
+def caches(op: Instruction) -> bytes:
     """Return the blank inline cache that must follow the instruction `op`."""
-    opcodes = code.co_code[op.offset + 2 :: 2]
-    return bytes(2 * (len(opcodes) - len(opcodes.lstrip(bytes([opmap["CACHE"]])))))
+    return bytes(op.end_offset - op.cache_offset)
 
 
-def assemble(code: CodeType, op: Instruction) -> bytes:
+def assemble(op: Instruction) -> bytes:
     """Return an unchanged instruction with its prefixes and caches."""
     if op.opcode == EXTENDED_ARG:  # it is written with the instruction that it belongs to
         return b""
     width = JUMP_BYTES if op.opcode in hasjrel else 1
-    return instruction(op.opcode, op.arg or 0, width) + caches(code, op)
+    return instruction(op.opcode, op.arg or 0, width) + caches(op)
 
 
 def membership_test(constant: int, is_negated: int) -> bytes:
@@ -97,7 +96,7 @@ def membership_test(constant: int, is_negated: int) -> bytes:
         instruction(opmap["BUILD_TUPLE"], 2)
         + instruction(opmap["LOAD_CONST"], constant)
         + instruction(contains.opcode, is_negated)
-        + caches(sample, contains)
+        + caches(contains)
     )
 
 

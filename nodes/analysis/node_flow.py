@@ -13,7 +13,7 @@ import builtins
 import re
 from abc import ABCMeta
 from collections.abc import Iterator
-from dis import Bytecode, Instruction, hasfree, hasjabs, hasjrel, haslocal, stack_effect
+from dis import Bytecode, Instruction, hasfree, hasjump, haslocal, stack_effect
 from functools import reduce
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
 from types import CodeType, FunctionType
@@ -51,18 +51,18 @@ MAX_CALLS = 500
 # Patterns of instruction names. DISCARDS at most drop values, ONE_RESULT push one value, NO_RESULT
 # push none, TESTS branch on a value's truth, and ENDS_BLOCK never fall through.
 DISCARDS = re.compile(
-    r"POP_(TOP|ITER)|END_FOR|NOP|NOT_TAKEN|RESUME|EXTENDED_ARG|COPY_FREE_VARS|POP_JUMP.*NONE"
+    r"POP_(TOP|ITER)|END_FOR|NOP|NOT_TAKEN|RESUME|EXTENDED_ARG|COPY_FREE_VARS|POP_JUMP_IF_.*NONE"
     r"|JUMP_(FORWARD|BACKWARD.*)"
 )
 ONE_RESULT = re.compile(
-    r"(BINARY|UNARY|BUILD|FORMAT)_.*|(COMPARE|CONTAINS|IS)_OP|CONVERT_VALUE|LIST_TO_TUPLE"
-    r"|LOAD_(ASSERTION_ERROR|COMMON_CONSTANT|SMALL_INT)|CALL_(INTRINSIC_1|FUNCTION_EX)"
+    r"(BINARY|UNARY|BUILD|FORMAT)_.*|(COMPARE|CONTAINS|IS)_OP|CONVERT_VALUE"
+    r"|CALL_(INTRINSIC_1|FUNCTION_EX)"
 )
 NO_RESULT = re.compile(r"(SET|MAP)_ADD|(SET|DICT)_UPDATE|STORE_SUBSCR|RAISE_VARARGS|RERAISE")
-TESTS = re.compile(r"POP_JUMP.*(TRUE|FALSE)|JUMP_IF_.*_OR_POP")
-ENDS_BLOCK = re.compile(r"RETURN_(VALUE|CONST)|RAISE_VARARGS|RERAISE|JUMP_(FORWARD|BACKWARD.*)")
+TESTS = re.compile(r"POP_JUMP_IF_(TRUE|FALSE)|TO_BOOL")
+ENDS_BLOCK = re.compile(r"RETURN_VALUE|RAISE_VARARGS|RERAISE|JUMP_(FORWARD|BACKWARD.*)")
 DROPS_SECOND = [("SWAP", 2), ("POP_TOP", None)]  # after an exception in an inlined comprehension
-VARIABLE_ACCESS = re.compile(r"(LOAD|STORE|DELETE|MAKE)_(FAST_AND_CLEAR|FAST|DEREF|CLOSURE|CELL)")
+VARIABLE_ACCESS = re.compile(r"(LOAD|STORE|DELETE|MAKE)_(FAST_AND_CLEAR|FAST|DEREF|CELL)")
 
 Stack = list[Shape]
 Variables = dict[str, Shape]
@@ -151,7 +151,7 @@ class NodeFlow:
             case "BINARY_SLICE", [container, *limits]:
                 require_untracked(*limits)
                 return self.subscript(container, Marker.SLICE)
-            case name, [container, index] if name == "BINARY_SUBSCR" or op.argrepr == "[]":
+            case "BINARY_OP", [container, index] if op.argrepr == "[]":
                 return self.subscript(container, index)
             case "CONTAINS_OP", [key, Tracked.NODES_BY_NAME]:
                 require_untracked(key)
@@ -229,8 +229,8 @@ class CallAnalysis:
         """Yield each instruction that may run next, with its stack."""
         op = self.ops[index]
         for entry in self.bytecode.exception_entries:
-            # Skip a handler that needs a deeper stack. In Python 3.15 one covers a generator
-            # expression's return, which cannot raise.
+            # Skip a handler that needs a deeper stack. One covers a generator expression's return,
+            # which cannot raise.
             if entry.start <= op.offset < entry.end and entry.depth <= len(before):
                 handler = self.position[entry.target]
                 # The interpreter unwinds, and pushes perhaps an offset and then the exception.
@@ -240,7 +240,7 @@ class CallAnalysis:
                 if [(o.opname, o.arg) for o in self.ops[handler : handler + 2]] == DROPS_SECOND:
                     stack[-2] = None
                 yield handler, stack
-        may_jump = op.opcode in hasjrel + hasjabs
+        may_jump = op.opcode in hasjump
         for jumps in (False, True) if may_jump else (False,):
             stack = [*before]
             self.execute(op, stack, stack_effect(op.opcode, op.arg, jump=jumps))
@@ -258,7 +258,7 @@ class CallAnalysis:
             stack.append(self.flow.operator(op, pop(stack, 1 - growth)))
         elif NO_RESULT.fullmatch(name):
             require_untracked(*pop(stack, -growth))
-        elif TESTS.fullmatch(name) or name == "TO_BOOL":
+        elif TESTS.fullmatch(name):
             element(stack[-1])  # a container may be tested, but not a node
             if name == "TO_BOOL":
                 stack[-1] = None
@@ -270,12 +270,12 @@ class CallAnalysis:
     def move_data(self, op: Instruction, stack: Stack, growth: int) -> bool:
         """Apply `op` if it loads a value or works on a container, and return whether it did."""
         match op.opname:
-            case "LOAD_CONST":
+            case "LOAD_CONST" | "LOAD_SMALL_INT" | "LOAD_COMMON_CONSTANT":
                 stack.append(self.constant(op.argval))
             case "LOAD_GLOBAL":
                 # Before a call, LOAD_GLOBAL and LOAD_ATTR also push a padding entry, NULL.
                 stack += [look_up(self.namespace, op.argval), *[Marker.NULL] * (growth - 1)]
-            case "LOAD_ATTR" | "LOAD_METHOD":
+            case "LOAD_ATTR":
                 member = self.flow.attribute(stack.pop(), op.argval, is_called=growth > 0)
                 stack += [member, *[Marker.NULL] * growth]
             case "COPY":
@@ -285,12 +285,11 @@ class CallAnalysis:
             case "SWAP":
                 stack[-1], stack[-op.argval] = stack[-op.argval], stack[-1]
             case "GET_ITER":
-                # From Python 3.15 on, an index or NULL lies above the iterator.
+                # An index or NULL lies above the iterator.
                 stack[-1:] = [items_of(element(stack[-1])), *[Marker.NULL] * growth]
             case "FOR_ITER":
                 iterator = stack[-2] if stack[-1] is Marker.NULL else stack[-1]
-                # Keep the iterator and push an item. On leaving the loop, `growth` may drop them.
-                stack[-1:] = [stack[-1], element(iterator)][: 1 + growth]
+                stack.append(element(iterator))  # on leaving the loop, END_FOR drops it
             case "LIST_APPEND":
                 appended = items_of(stack.pop())
                 stack[-op.argval] = join(stack[-op.argval], appended)
@@ -320,9 +319,7 @@ class CallAnalysis:
                 require_untracked(*defaults)
                 stack.append(function)
             case "CALL" | "CALL_KW":
-                names = self.keyword_names(op)
-                if op.opname == "CALL_KW":
-                    pop(stack, 1)  # the tuple of keyword names
+                names = keyword_names(stack.pop()) if op.opname == "CALL_KW" else ()
                 # Below the arguments lie the callee, and either `self` or NULL.
                 operands: Stack = [s for s in pop(stack, op.argval + 2) if s is not Marker.NULL]
                 callee, *arguments = operands
@@ -330,24 +327,15 @@ class CallAnalysis:
                 stack.append(self.call(callee, arguments, keywords))
             case "RETURN_VALUE":
                 self.returned.append(stack.pop())
-            case "RETURN_CONST":
-                self.returned.append(None)
             case "YIELD_VALUE":
                 self.yielded.append(stack[-1])
                 stack[-1] = None
-            case name:
-                return name in ("PRECALL", "KW_NAMES")  # they are handled with their CALL
+            case _:
+                return False
         return True
 
-    def keyword_names(self, call: Instruction) -> tuple[str, ...]:
-        """Return the names of a call's keyword arguments, which the instruction before it loads."""
-        earlier = reversed(self.ops[: self.position[call.offset]])
-        op = next(op for op in earlier if op.opname not in ("PRECALL", "EXTENDED_ARG"))
-        has_names = op.opname == "KW_NAMES" or call.opname == "CALL_KW"
-        return self.code.co_consts[op.arg or 0] if has_names else ()
-
     def access_variables(self, op: Instruction, stack: Stack) -> None:
-        """Load or store variables. From Python 3.13 on, one instruction may name two."""
+        """Load or store variables. One instruction may name two."""
         names = op.argval if isinstance(op.argval, tuple) else (op.argval,)
         accesses = VARIABLE_ACCESS.findall(op.opname)
         # Give up on an instruction that `VARIABLE_ACCESS` does not recognize.
@@ -430,6 +418,13 @@ def bind(code: CodeType, arguments: Stack, keywords: Variables) -> Variables:
         raise Escapes
     passed = dict(zip(names, arguments, strict=False)) | keywords
     return {name: widen(passed.get(name)) for name in names}
+
+
+def keyword_names(shape: Shape) -> tuple[str, ...]:
+    """Return the names of a call's keyword arguments, which are loaded as one constant."""
+    if not isinstance(shape, Known):
+        raise Escapes
+    return tuple(shape.value)
 
 
 def look_up(namespace: dict[str, Any], name: str) -> Shape:

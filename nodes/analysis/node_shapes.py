@@ -58,7 +58,7 @@ class Method:
 
 @record(frozen=True)
 class Nested:
-    """A comprehension or function that the current code defines."""
+    """A generator expression or function that the current code defines."""
 
     code: CodeType
 

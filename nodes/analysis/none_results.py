@@ -30,10 +30,9 @@ from .node_flow import ENDS_BLOCK
 from .origins import is_user_path
 from .tracing import started_frames
 
-RETURNS = ("RETURN_VALUE", "RETURN_CONST")
 # Instructions that may lie between a result and its `return`, to leave a loop or a conditional.
 KEEPS_RESULT = ("SWAP", "POP_TOP", "POP_ITER", "NOP", "EXTENDED_ARG", "JUMP_FORWARD")
-MAKES_TEXT = ("BUILD_STRING", "FORMAT_VALUE", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC")
+MAKES_TEXT = ("BUILD_STRING", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC")
 MAX_DEPTH = 4  # of helpers that call helpers
 
 
@@ -198,7 +197,9 @@ class ControlFlow:
         self.helper_calls = {*map(source_start, loads)} - {None}
 
     def returns(self) -> dict[int, set[str]]:
-        return {at: set(self.results(at)) for at, op in self.ops.items() if op.opname in RETURNS}
+        return {
+            at: set(self.results(at)) for at, op in self.ops.items() if op.opname == "RETURN_VALUE"
+        }
 
     def results(self, offset: int) -> Iterator[str]:
         """Yield what a `return` may give: "None", "True", "failure" (False or a text), or "any"."""
@@ -206,7 +207,7 @@ class ControlFlow:
         if op.opname == "RETURN_VALUE" or op.opname in KEEPS_RESULT:
             for earlier in self.before[offset]:
                 yield from self.results(earlier)
-        elif op.opname in (*CONSTANT_LOADS, "RETURN_CONST"):
+        elif op.opname in CONSTANT_LOADS:
             yield op.argrepr if op.argrepr in ("None", "True") else "failure"
         elif op.opname.startswith("CALL") and source_start(op) in self.helper_calls:
             yield "None"
@@ -215,7 +216,7 @@ class ControlFlow:
 
 
 def loaded_name(op: Instruction) -> str | None:
-    is_load = op.opname in ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_ATTR", "LOAD_METHOD")
+    is_load = op.opname in ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_ATTR")
     return op.argval if is_load else None
 
 
@@ -226,8 +227,7 @@ def source_start(op: Instruction) -> tuple[int | None, int] | None:
 
 def names_assertion_error(op: Instruction) -> bool:
     """Return whether an instruction loads AssertionError, and not just a string that names it."""
-    is_named = op.opname not in ("LOAD_CONST", "RETURN_CONST") and "AssertionError" in op.argrepr
-    return is_named or op.opname == "LOAD_ASSERTION_ERROR"
+    return op.opname != "LOAD_CONST" and "AssertionError" in op.argrepr
 
 
 def closure(offsets: Iterable[int], edges: dict[int, list[int]]) -> set[int]:

@@ -19,7 +19,6 @@ from .origins import top_level
 Def = ast.FunctionDef | ast.AsyncFunctionDef
 Definition = Def | ast.Lambda
 type Compiled = tuple[CodeType, dict[str, Any]]  # a function's code and globals
-COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}
 
 
 @record(frozen=True, eq=False)
@@ -63,8 +62,8 @@ def callable_name(code: CodeType) -> str:
 def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[CodeType]]:
     """Return the functions whose source is available, and the code objects that have no source.
 
-    Generated dataclass methods are in neither list. Nor are comprehensions whose source is part of
-    another function's.
+    Generated dataclass methods are in neither list. Nor are generator expressions whose source is
+    part of another function's.
     """
     functions: list[Function] = []
     unreadable: list[CodeType] = []
@@ -74,10 +73,9 @@ def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[
             files[file] = definitions("".join(linecache.getlines(file, namespace)))
         trees = files[file].get((code.co_name, code.co_firstlineno), [])
         functions += [Function(code, namespace, tree) for tree in trees]
-        # Dataclasses generate functions, and so does Python 3.14 and later, to evaluate
-        # annotations.
+        # Dataclasses generate functions, and so does the compiler, to evaluate annotations.
         is_generated = "__create_fn__" in code.co_qualname or code.co_name == "__annotate__"
-        is_part_of_another = bool(files[file]) and code.co_name in COMPREHENSIONS
+        is_part_of_another = bool(files[file]) and code.co_name == "<genexpr>"
         if not (trees or is_generated or is_part_of_another):
             unreadable.append(code)
     return functions, unreadable

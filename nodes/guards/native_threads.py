@@ -48,7 +48,7 @@ def marked(mark: int) -> Iterator[bool]:
 def python_threads() -> set[str]:
     threads = threading.enumerate()  # a C thread that has called Python may be there as a dummy
     known = {each.native_id for each in threads if type(each) is not threading._DummyThread}
-    # After a fork, Python 3.11 keeps the parent's number in `native_id`.
+    # This thread runs Python, even if C has started it.
     return {*map(str, known), str(get_native_id())}
 
 

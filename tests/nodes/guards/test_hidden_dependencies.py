@@ -200,7 +200,7 @@ ORDINARY = [
     ("", "try: import not_installed\nexcept ImportError: pass"),
     ("X = re.compile('a'); P = pathlib.PurePath('a/b')", "X.match(str(P)); re.match('b', 'b')"),
     ("Mode = enum.Flag('Mode', 'R W X')", "~Mode.R | Mode.W"),
-    ("class C: pass", "C.__annotations__"),  # Python 3.14 then sets C.__annotate_func__
+    ("class C: pass", "C.__annotations__"),  # Python then sets C.__annotate_func__
     ("class C: pass", "copy.deepcopy([C(), random.Random(1)])"),
     ("class C:\n    @functools.cached_property\n    def k(self): return 1\nX = C()", "X.k"),
     ("@functools.singledispatch\ndef f(n): pass", "f(n)"),

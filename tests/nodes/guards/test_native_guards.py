@@ -12,7 +12,6 @@ from roamcheck import ModelError, native
 from roamcheck.nodes.guards.functions import has_only_serials
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.watches import AttributeWatch, GlobalsWatch, touched, watches_for
-from roamcheck.nodes.recording import MONITORING, Recorder, recorded, traced
 from roamcheck.nodes.values.identity import SERIAL
 
 pytestmark = pytest.mark.skipif(not native.is_built(), reason="needs the extension")
@@ -24,45 +23,6 @@ pytestmark = pytest.mark.skipif(not native.is_built(), reason="needs the extensi
 def test_the_same_serials_are_found(encoding):
     known = {"\0001\1", "\0002\1"}
     assert has_only_serials(encoding, known) == known.issuperset(SERIAL.findall(encoding))
-
-
-def branches(n):
-    for _ in range(n):
-        yield "in the loop"
-    if n > 5:
-        yield "never"
-    yield "at the end"
-
-
-def new_recorder():
-    code = branches.__code__
-    groups = [frozenset({code.co_firstlineno + offset}) for offset in range(1, 6)]
-    return Recorder([SimpleNamespace(code=code, key="branches", line_groups=lambda: groups)])
-
-
-needs_settrace = pytest.mark.skipif(
-    MONITORING is not None or sys.gettrace() is not None, reason="needs sys.settrace for itself"
-)
-
-
-@needs_settrace
-@pytest.mark.parametrize(("n", "count"), [(0, 3), (1, 4), (6, 5)])
-def test_the_same_lines_are_recorded(n, count):
-    fast, plain = new_recorder(), new_recorder()
-    plain.native_tracer = None
-    for recorder in fast, plain:
-        recorded(recorder, traced, list, branches(n))
-        assert not recorder.has_gaps
-    assert fast.lines == plain.lines
-    assert len(fast.lines) == count
-
-
-@needs_settrace
-def test_a_tracer_that_was_put_back_leaves_a_gap():
-    recorder = new_recorder()
-    recorded(recorder, traced, lambda: sys.settrace(sys.gettrace()))
-    assert recorder.has_gaps
-    assert sys.gettrace() is None
 
 
 class Disguised(list):

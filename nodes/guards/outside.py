@@ -14,6 +14,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from enum import Enum
+from functools import cache
 from stat import S_ISREG
 from typing import Any, NamedTuple
 
@@ -24,6 +25,7 @@ WRITE_FLAGS |= getattr(os, "O_TEMPORARY", 0)  # Windows deletes such a file when
 TERMINALS = ("CON", "CONOUT$") if os.name == "nt" else ("/dev/stdout", "/dev/stderr", "/dev/tty")
 OUTPUT_PATHS = (os.devnull, *TERMINALS)
 UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
+MAP_DESCRIPTOR_OFFSET = 5 * tuple.__itemsize__  # of `fd` and `flags` in CPython's `mmap_object`
 POOLS = ("concurrent.futures.thread", "concurrent.futures.process", "multiprocessing.pool")
 # The first descriptor of a simulated disk. No real descriptor is that large.
 FIRST_VIRTUAL_DESCRIPTOR = 2**30
@@ -116,9 +118,31 @@ def maps_for_writing(descriptor: int, _length: int, access: int, _offset: int) -
 
 
 def maps_a_file(mapping: Any, *_: object) -> bool:
-    with suppress(OSError, ValueError):
-        return bool(mapping.size())
-    return False
+    """Return whether a memory map may have a file behind it.
+
+    No method tells: `size` answers for an anonymous map too, and fails under `trackfd=False`. So
+    the map's C struct is read, if a known map shows that it has the expected layout.
+    """
+    if mapping.closed:
+        return False
+    return os.name == "nt" or not (has_known_map_layout() and is_anonymous(mapping))
+
+
+def is_anonymous(mapping: object) -> bool:
+    import ctypes  # slow to load
+    from mmap import MAP_ANONYMOUS
+
+    address = id(mapping) + object.__basicsize__ + MAP_DESCRIPTOR_OFFSET
+    descriptor, flags = (ctypes.c_int * 2).from_address(address)
+    return bool(descriptor == -1 and flags & MAP_ANONYMOUS)
+
+
+@cache
+def has_known_map_layout() -> bool:
+    from mmap import mmap
+
+    with mmap(-1, 1) as anonymous:
+        return is_anonymous(anonymous)
 
 
 def packs_into_a_file(_format: object, buffer: Any, *_: object) -> bool:
@@ -209,7 +233,6 @@ COMPRESSORS = (
     *("tarfile._Stream", "zipfile._ZipWriteFile"),
 )
 FILE_EVENTS = "chflags chmod chown link mkdir remove removexattr rename rmdir setxattr symlink"
-THREAD_STARTS = rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread.")
 # These functions work only on real descriptors. They are intercepted so that a runtime with
 # simulated files learns of each call.
 DESCRIPTOR_USES = [
@@ -227,7 +250,7 @@ EVENTS = {
     **rules(Harm.SOCKET, "bind connect sendmsg sendto", "socket."),
     **rules(Harm.PROCESS, "fork forkpty posix_spawn spawn startfile system", "os."),
     "subprocess.Popen": Rule("subprocess.Popen", Harm.PROCESS),
-    **THREAD_STARTS,
+    **rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread."),
     **rules(Harm.SIGNAL, "os.kill os.killpg signal.pthread_kill"),
     "os.exec": Rule("os.exec", Harm.EXIT),
 }
@@ -283,7 +306,6 @@ FUNCTIONS = {
     "_posixsubprocess.fork_exec": Rule("subprocess.Popen", Harm.PROCESS),
     **rules(Harm.SIGNAL, "alarm raise_signal setitimer pidfd_send_signal", "_signal.", "signal."),
     **rules(Harm.EXIT, "_exit abort", f"{SYSTEM}.", "os."),
-    **THREAD_STARTS,  # some releases of Python raise no audit event for these
     "_queue.SimpleQueue.put": Rule("Executor.submit", Harm.THREAD, is_called_by_pool),
 }
 if os.name == "nt":  # `shutil`, `subprocess`, `multiprocessing` and `asyncio` bypass `os` there

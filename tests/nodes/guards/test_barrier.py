@@ -62,6 +62,7 @@ WAYS = {
     "descriptor": ("FILE = open(OLD, 'a')", "os.write(FILE.fileno(), b'x')"),
     "mmap": ("FILE = open(OLD, 'r+b')", "mmap.mmap(FILE.fileno(), 0)[0] = 0"),
     "open mmap": ("M = mmap.mmap(os.open(OLD, os.O_RDWR), 0)", "M[:1] = b'x'"),
+    "untracked mmap": ("M = mmap.mmap(os.open(OLD, os.O_RDWR), 0, trackfd=False)", "M[0] = 0"),
     "new database": ("", "sqlite3.connect(NEW)"),
     "delete rows": ("", "sqlite3.connect(DB, isolation_level=None).execute('delete from t')"),
     "open database": ("D = sqlite3.connect(DB)", "D.executescript('drop table t')"),
@@ -293,13 +294,7 @@ def test_a_proof_changes_nothing(outside):
             ("", f"signal.signal({SIGNAL}, signal.SIG_IGN)"),
             ("D = sqlite3.connect(DB)", "assert D.execute('select * from t').fetchall() == [(1,)]"),
             ("", "sqlite3.connect(':memory:').executescript('create table t (x); drop table t')"),
-            pytest.param(
-                "",
-                "mmap.mmap(-1, 1)[0] = 1",
-                marks=pytest.mark.skipif(
-                    sys.version_info >= (3, 15), reason="it looks like a file's"
-                ),
-            ),
+            ("", "mmap.mmap(-1, 1)[0] = 1"),
             ("", "print('x'); io.TextIOWrapper(io.BytesIO()).write('x')"),
         ],
         rows=12,

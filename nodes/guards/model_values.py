@@ -28,14 +28,14 @@ from .reachability import DYNAMIC_IMPORT, REFLECTION
 from .watches import ATOMS
 
 
-def reachable_values(model: object) -> Iterator[tuple[Any, Origin]]:
+def reachable_values(model: object, needs_imports: bool = True) -> Iterator[tuple[Any, Origin]]:
     """Yield each object reachable from a model, with the `Origin` (user, library...) of its class.
 
     Unlike `reachability.Scan`, this walk runs and imports nothing. It also enters the variables
     declared `harmless` and the `sealed` packages, which `Scan` skips. It leaves out the names that
     a node replaces through `stubs`.
 
-    Raises LookupError if the model imports code that is not loaded yet.
+    With `needs_imports`, raises LookupError if the model imports code that is not loaded yet.
     """
     visited: dict[tuple[int, frozenset[str]], object] = {}
     queue: list[tuple[Any, frozenset[str]]] = [(model, frozenset())]
@@ -57,7 +57,7 @@ def reachable_values(model: object) -> Iterator[tuple[Any, Origin]]:
         parts: list[object]
         if kind is FunctionType:
             parts = [value.__closure__, value.__defaults__, value.__kwdefaults__, vars(value)]
-            parts += named_values(value, stubs)
+            parts += named_values(value, stubs, needs_imports)
         elif issubclass(kind, ModuleType):
             parts = [own_dict(value)] if origin_of(own_dict(value)).is_checked else []
         elif is_class and not origin.is_checked and not is_user_code(value):
@@ -67,7 +67,9 @@ def reachable_values(model: object) -> Iterator[tuple[Any, Origin]]:
         queue += [(part, stubs) for part in parts if part is not sys.modules]
 
 
-def named_values(function: FunctionType, stubs: frozenset[str]) -> Iterator[object]:
+def named_values(
+    function: FunctionType, stubs: frozenset[str], needs_imports: bool
+) -> Iterator[object]:
     """Yield the globals, modules and module members that a user's or library's function names."""
     namespace = function.__globals__
     if not (origin := origin_of(namespace)).is_checked:
@@ -78,7 +80,7 @@ def named_values(function: FunctionType, stubs: frozenset[str]) -> Iterator[obje
     for name, _, level in (each for code in codes for each in imports(code)):
         package = str(namespace.get("__package__")).rsplit(".", level - 1)[0] if level else ""
         name = f"{package}.{name}".strip(".")
-        is_unknown = name not in sys.modules and top_level(name) != "roamcheck"
+        is_unknown = needs_imports and name not in sys.modules and top_level(name) != "roamcheck"
         if is_unknown and origin is Origin.USER and module_origin(name).is_checked:
             raise LookupError(name)
         values.append(sys.modules.get(name))

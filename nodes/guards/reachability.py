@@ -23,6 +23,7 @@ from types import (
     CodeType,
     FunctionType,
     GetSetDescriptorType,
+    LazyImportType,
     MemberDescriptorType,
     MethodDescriptorType,
     MethodType,
@@ -76,7 +77,10 @@ WRAPPERS: dict[type, tuple[str, ...]] = {
 HELD_FUNCTIONS = ("__wrapped__", "registry", "acyclic_parts")
 # Immutable types whose instances classes often hold. They are skipped, since watching them would
 # need the slow pickle protocol.
-STATELESS = frozenset({MethodDescriptorType, TupleField, UnionType, WrapperDescriptorType})
+STATELESS = frozenset(
+    {MethodDescriptorType, TupleField, UnionType, WrapperDescriptorType, sentinel}
+)
+SENTINELS = (object, sentinel)
 # Modules whose objects are immutable, although some cache derived values in attributes.
 VALUE_MODULES = frozenset(
     {"typing", "typing_extensions", "dataclasses", "re", "pathlib", "ipaddress", "_struct"}
@@ -329,12 +333,12 @@ class Scan:
         if watch is None:
             watch = self.namespaces[id(namespace)] = GlobalsWatch(namespace)
             self.watches.append(watch)
-            # Record all of the module's `object()` sentinels, since one may reach a node in a
-            # message without any handler naming it.
-            sentinels = [key for key, value in namespace.items() if type(value) is object]
+            # Record all of the module's sentinels, since one may reach a node in a message without
+            # any handler naming it.
+            sentinels = [key for key, value in namespace.items() if type(value) in SENTINELS]
             self.variables += [(f"{watch.path}.{key}", namespace[key]) for key in sentinels]
         if name not in watch.names:
-            value = namespace.get(name, UNSET)
+            value = resolve_global(namespace, name)
             if not (self.is_in_handler and callable(value)):  # a stub may be in its place
                 watch.add(name)
             self.add_variable(f"{watch.path}.{name}", value)
@@ -384,6 +388,14 @@ class Checkpoint:
         truncate(scan.namespaces, len(self.namespaces))
         del scan.variables[self.variables :]
         scan.watches = [watch for watch in scan.watches if watch in self.watches or watch in kept]
+
+
+def resolve_global(namespace: dict[str, Any], name: str) -> object:
+    """Return a global, or UNSET. If a `lazy import` has bound it, carry that import out first."""
+    if type(value := namespace.get(name, UNSET)) is LazyImportType:
+        with suppress(Exception, SystemExit):  # the code's own use of the name will raise again
+            value = namespace[name] = value.resolve()
+    return value
 
 
 def truncate(table: dict[int, Any], length: int) -> None:

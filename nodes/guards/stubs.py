@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from importlib import import_module
 from inspect import getattr_static, unwrap
-from types import CodeType, FrameType, ModuleType
+from types import CodeType, FrameType, LazyImportType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.bytecode import nested_code
@@ -22,6 +22,8 @@ from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.inspection import is_module
+
+from .reachability import resolve_global
 
 if TYPE_CHECKING:
     from roamcheck.nodes.support.host_threads import Shield
@@ -186,6 +188,8 @@ class Stubs:
             if not issubclass(type(module), ModuleType):
                 continue
             namespace = object.__getattribute__(module, "__dict__")  # does not load a lazy module
+            if LazyImportType in map(type, [*namespace.values()]):
+                self.resolve_aliases(namespace)
             if functions.keys().isdisjoint(map(id, [*namespace.values()])):  # true of most modules
                 continue
             for alias, value in [*namespace.items()]:
@@ -195,6 +199,13 @@ class Stubs:
                     if stub and is_only_read_by(stub, alias, namespace):
                         replacement = below
                     self.patches.append(Patch(module, alias, value, replacement))
+
+    def resolve_aliases(self, namespace: dict[str, Any]) -> None:
+        """Resolve each lazy import of a stubbed function. In a handler, it would keep the stub."""
+        texts = {f"<lazy_import {path!r}>" for path in self.paths}  # only `repr` shows the target
+        for alias, value in [*namespace.items()]:
+            if type(value) is LazyImportType and repr(value) in texts:
+                resolve_global(namespace, alias)
 
 
 def code_of(stub: Callable[..., Any]) -> CodeType | None:

@@ -340,7 +340,7 @@ class ImportFlow:
                 return self.display(node, scope)
             case ast.ListComp() | ast.SetComp() | ast.GeneratorExp() | ast.DictComp():
                 return self.comprehend(node, scope.child())
-            case ast.Starred(inner) | ast.FormattedValue(inner):
+            case ast.Starred(inner) | ast.FormattedValue(inner) | ast.Interpolation(inner):
                 return self.in_order(self.evaluate(inner, scope), node, scope)
             case ast.Yield(ast.expr() as inner) | ast.YieldFrom(inner):
                 value = self.evaluate(inner, scope)
@@ -355,7 +355,7 @@ class ImportFlow:
         if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Add | ast.Mod):
             values = [self.in_order(value, node, scope) for value in values]
         result = self.combine(values)
-        result.is_numeric &= not isinstance(node, ast.JoinedStr)
+        result.is_numeric &= not isinstance(node, ast.JoinedStr | ast.TemplateStr)
         if isinstance(node, ast.BinOp):
             shapes = {value.shape for value in values}
             is_of_views = any(is_view(side) for side in (node.left, node.right))
@@ -396,7 +396,7 @@ class ImportFlow:
         member, order = self.iterate(container, node, scope, of_values=True)
         if key.literal is not UNKNOWN and key.literal in container.parts:
             member = marked(container.parts[key.literal], container.content)
-        elif type(container.real) is dict and key.literal in container.real:
+        elif type(container.real) in known.MAPPINGS and key.literal in container.real:
             member = either(member, Value()).observe(container.real[key.literal])
         position = None if container.shape is Shape.DICT else order
         return marked(member, position or known.varies(key))
@@ -417,7 +417,7 @@ class ImportFlow:
         parts = [] if is_dict and not of_values else iterable.parts.values()
         member = either(base, iterable.member, *parts)
         if type(real := iterable.real) in known.COLLECTIONS and real:
-            members = real.values() if of_values and type(real) is dict else real
+            members = real.values() if of_values and type(real) in known.MAPPINGS else real
             member.observe(min(islice(members, known.MAX_MEMBERS), key=known.is_numeric))
         return member, order
 
@@ -478,10 +478,14 @@ class ImportFlow:
             if result.shape is not Shape.SET:
                 result.order = result.order or order
         with self.under(None, result.order):
-            key = self.evaluate(node.key if isinstance(node, ast.DictComp) else node.elt, scope)
-            result.member = key
-            if isinstance(node, ast.DictComp):
+            element = node.key if isinstance(node, ast.DictComp) else node.elt
+            result.member = key = self.evaluate(element, scope)
+            if isinstance(node, ast.DictComp) and node.value:
                 result.member = marked(self.evaluate(node.value, scope), key.content)
+            elif isinstance(node, ast.DictComp) or isinstance(element, ast.Starred):  # it unpacks
+                result.member, order = self.iterate(key, element, scope, of_values=True)
+                if result.shape is not Shape.SET:
+                    result.order = result.order or order
         result.is_numeric = key.is_numeric
         return result
 

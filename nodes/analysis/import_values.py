@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 
 UNKNOWN: Any = object()
 MAX_MEMBERS = 200  # the most members of a real collection that are inspected
-COLLECTIONS = (list, tuple, set, frozenset, dict, range)
+MAPPINGS = (dict, frozendict)
+COLLECTIONS = (list, tuple, set, frozenset, range, *MAPPINGS)
 SET_ORDER = "the order of a set"
 
 CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
@@ -47,7 +48,7 @@ AGGREGATES = {"sorted", "min", "max", "sum", "any", "all", "bool", "math.fsum", 
 # Functions whose result reveals almost nothing about their argument.
 OPAQUE = {"isinstance", "type", "callable", "hasattr", "print"}
 NUMBERS = {"int", "float", "ord", "range", "round", "zlib.crc32", "zlib.adler32"}
-DICTS = {"dict", "dict.fromkeys", "types.MappingProxyType"} | {
+DICTS = {"dict", "dict.fromkeys", "frozendict", "frozendict.fromkeys", "types.MappingProxyType"} | {
     f"collections.{name}" for name in ("OrderedDict", "defaultdict", "Counter")
 }
 # Functions whose result keeps the iteration order of a set, as do `itertools` and `str.join`.
@@ -116,7 +117,7 @@ class Value:
             self.is_numeric = is_numeric(real)
         if issubclass(type(real), set | frozenset):
             self.shape = Shape.SET
-        elif type(real) is dict:
+        elif type(real) in MAPPINGS:
             self.shape = Shape.DICT
         return self
 

@@ -18,7 +18,7 @@ from typing import Any
 from roamcheck.nodes.support.class_caches import class_cache
 
 SCALARS = {type(None), bool, int, float, str, bytes}
-CONTAINERS = (tuple, list, dict, set, frozenset)
+CONTAINERS = (tuple, list, dict, frozendict, set, frozenset)
 BUILT_IN = {*SCALARS, *CONTAINERS, object, Enum, defaultdict, OrderedDict, deque}
 FIELDS = (MemberDescriptorType, type(vars(namedtuple("Pair", "first"))["first"]))
 SPECIAL_METHODS = {
@@ -149,7 +149,7 @@ class Evaluator:
                 container = shallow(self.value(owner))
                 key = plain(self.value(index))
                 # `__missing__` may add the key.
-                if isinstance(container, dict) and key not in container:
+                if isinstance(container, dict | frozendict) and key not in container:
                     raise NotPlain
                 return container[key]
             case ast.Compare(left, [comparison], [right]):
@@ -168,7 +168,7 @@ class Evaluator:
             case ast.Call(ast.Name(name), [argument], []) if self.lookup(name) is len:
                 return len(shallow(self.value(argument)))
             case ast.Call(ast.Attribute(owner, "get"), [index, *default], []):
-                if type(mapping := self.value(owner)) is dict:
+                if type(mapping := self.value(owner)) in (dict, frozendict):
                     return mapping.get(plain(self.value(index)), *map(self.value, default))
         raise NotPlain
 

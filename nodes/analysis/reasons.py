@@ -351,6 +351,9 @@ class Evaluation:
     def comprehend(
         self, element: ast.expr, loops: list[ast.comprehension], scope: Scope, chosen: Named
     ) -> Iterator[Result]:
+        if not loops and isinstance(element, ast.Starred):
+            yield from (each.singled_out(chosen) for each in self.elements(element.value, scope))
+            return
         if not loops:
             yield self.evaluate(element, scope).singled_out(chosen)
             return

@@ -279,7 +279,7 @@ def only_shows(node: ast.AST) -> bool:
             return all(map(only_shows, calls)) and not has_effects(node)
         case ast.BoolOp(_, [first, ast.Constant()]):  # `text or "none"`
             return only_shows(first)
-    texts = ast.JoinedStr | ast.FormattedValue | ast.BinOp
+    texts = ast.JoinedStr | ast.FormattedValue | ast.TemplateStr | ast.Interpolation | ast.BinOp
     containers = ast.Dict | ast.List | ast.Tuple | ast.Starred | ast.keyword | ast.comprehension
     return isinstance(node, texts | containers | ast.Name | ast.Attribute)
 
@@ -310,7 +310,7 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
     """
     starts_loop = code.co_code[offset] == GET_ITER
     if code.co_code[offset] == opmap["CALL"]:
-        # From Python 3.15 on, a generator expression starts its loop in the call that creates it.
+        # A generator expression starts its loop in the call that creates it.
         starts_loop = any(isinstance(node, ast.GeneratorExp) for node, _ in syntax_at(code, offset))
     for node, parents in syntax_at(code, offset):
         parent = parents[node]
@@ -320,7 +320,7 @@ def usage_at(code: CodeType, file: str, offset: int) -> Usage | Aggregate | Sear
             return Usage.FREE
         # The position is that of the iterable alone, so move up to its loop or comprehension.
         if starts_loop and getattr(parent, "iter", None) is node:
-            node = parent if isinstance(parent, ast.For) else parents[parent]  # Python 3.12+
+            node = parent if isinstance(parent, ast.For) else parents[parent]
         # Classify a loop only if it reads the set at its start. A later read means that a lazy
         # iterator, such as `chain`, is in between.
         if starts_loop and isinstance(node, ast.For):

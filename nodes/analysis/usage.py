@@ -19,8 +19,8 @@ class Usage(Enum):
 class Iteration(Flag):
     """How a line of code takes the members of a built-in set, as seen while the line runs."""
 
-    LOOP = auto()  # one by one, as `for` and `zip` do
-    COPY = auto()  # all at once, as `list` and `*` do
+    LOOP = auto()  # one by one, as `for`, `tuple` and `f(*s)` do
+    COPY = auto()  # straight from the set's table, as `list`, `sorted` and `[*s]` do
     POP = auto()
     # CANCEL and GATHER are combined with a flag above, and say what the members are used for.
     CANCEL = auto()  # `for task in tasks: task.cancel()`

@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
 from io import StringIO
+from string.templatelib import Interpolation, Template
 from types import CellType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
@@ -54,7 +55,10 @@ SAMPLE_INTERVAL = 256
 REPETITIONS = 16
 REPEATED_READINGS = 64
 # Types of plain data. Code that changes such an object is clearly keeping state in a variable.
-PLAIN_DATA = (list, dict, set, deque, bytearray, tuple, frozenset, CellType, SimpleNamespace)
+PLAIN_DATA = (
+    *(list, dict, set, deque, bytearray, CellType, SimpleNamespace),
+    *(tuple, frozenset, frozendict, Template, Interpolation),
+)
 HISTORY_ADVICE = "use every_step to compare a node with its past, or keep history in a monitor node"
 CLOCK_ADVICE = "it is the machine's clock, so let the property read a time that the node has stored"
 

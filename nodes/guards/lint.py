@@ -368,9 +368,16 @@ def only_answers(method: object, is_frozen: bool) -> bool:
                 return hasattr(builtins, name) or (name[0].isupper() and not is_frozen)
             case ast.Tuple():  # a frozen node's handler may return (node, sends)
                 return not is_frozen
-            case ast.Dict() | ast.List() | ast.Set() | ast.DictComp() | ast.ListComp():
+            case (
+                ast.Dict()
+                | ast.List()
+                | ast.Set()
+                | ast.DictComp()
+                | ast.ListComp()
+                | ast.SetComp()
+            ):
                 return True
-        operations = ast.Compare, ast.UnaryOp, ast.BinOp, ast.JoinedStr, ast.SetComp
+        operations = ast.Compare, ast.UnaryOp, ast.BinOp, ast.JoinedStr, ast.TemplateStr
         return isinstance(value, (*operations, ast.Constant, ast.Attribute, ast.Subscript))
 
     def has_effect(part: ast.AST) -> bool:

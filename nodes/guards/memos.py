@@ -69,6 +69,8 @@ def is_plain(value: Any) -> bool:
         return True
     if isinstance(value, tuple | frozenset):
         return all(map(is_plain, value))
+    if type(value) is frozendict:
+        return all(map(is_plain, value.items()))
     if not is_dataclass(value) or isinstance(value, type):
         return False
     options = vars(type(value)).get("__dataclass_params__")

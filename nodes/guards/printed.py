@@ -37,7 +37,7 @@ FORMATTING_METHODS = {
 }
 OPERATIONS = (
     *(ast.JoinedStr, ast.FormattedValue, ast.BinOp, ast.UnaryOp, ast.Compare),
-    *(ast.Tuple, ast.List, ast.Dict),
+    *(ast.TemplateStr, ast.Interpolation, ast.Tuple, ast.List, ast.Dict),
 )
 SUSPENDS = CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR
 MAX_HELPERS = 4  # the depth of calls into which a value is followed

@@ -233,7 +233,7 @@ class SharedState:
     def assign_turn(self, watch: Watch) -> None:
         """Decide how often a watch is compared."""
         traits = self.traits
-        has_no_mutators = issubclass(type(watch.target), tuple | frozenset | CellType)
+        has_no_mutators = issubclass(type(watch.target), tuple | frozenset | frozendict | CellType)
         needs_assignment = has_no_mutators or isinstance(watch, AttributeWatch)
         if needs_assignment and traits.is_predictable and not traits.assigns:
             self.inert.append(watch)
@@ -337,7 +337,7 @@ def is_value(result: Any) -> bool:
     """Return whether an object is hashed by its content, and so is not meant to change."""
     if is_a(result, tuple | frozenset):
         return all(map(is_value, contents_of(result)))
-    if type(result) is MappingProxyType:
+    if type(result) in (frozendict, MappingProxyType):
         return all(map(is_value, result.values()))
     if result is None or is_a(result, type) or is_routine(result):
         return True

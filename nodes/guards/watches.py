@@ -19,6 +19,7 @@ from contextvars import ContextVar
 from enum import IntEnum
 from functools import cached_property, partial
 from operator import is_
+from string.templatelib import Interpolation, Template
 from types import (
     CellType,
     FunctionType,
@@ -442,10 +443,12 @@ def native_watch(path: str, value: Any, base: Any) -> Watch:
     Each watch gets one function that reads the contents, and one that presents them in messages:
     `first` shows the only item, and `hidden` shows nothing. `path` names the value in messages.
     """
-    if issubclass(base, dict | MappingProxyType):
+    if issubclass(base, dict | frozendict | MappingProxyType):
         return Watch(path, value, read_dict, as_dict)
-    if issubclass(base, list | tuple | deque | set | frozenset):
+    if issubclass(base, list | tuple | deque | set | frozenset | Template):
         return Watch(path, value, base.__iter__, set if base in (set, frozenset) else list)
+    if base is Interpolation:
+        return Watch(path, value, lambda field: (field.value,), first)
     if base is CellType:
         return CellWatch(path, value, read_cell, first)
     if base is ContextVar:

@@ -245,9 +245,14 @@ class BlindUses:
             case ast.ListComp() | ast.Call(ast.Name("list" | "tuple"), [_]):
                 uses = uses_of_assigned(node, self.parents)
                 return uses is not None and all(map(self.is_blind_argument, uses))
-            case ast.DictComp(key, _, [loop]) if ast.unparse(key) == ast.unparse(loop.target):
+            case ast.DictComp(key, ast.expr(), [loop]) if ast.unparse(key) == ast.unparse(
+                loop.target
+            ):
                 pass  # the keys are distinct, so no entry replaces another
-            case ast.Call(ast.Attribute(ast.Name("dict"), "fromkeys"), [_] | [_, ast.Constant()]):
+            case ast.Call(
+                ast.Attribute(ast.Name("dict" | "frozendict"), "fromkeys"),
+                [_] | [_, ast.Constant()],
+            ):
                 pass
             case _:
                 return False
@@ -297,8 +302,7 @@ class BlindUses:
         """
         if node not in self.parents:  # a call that a library makes, perhaps much later
             return None
-        is_copy = isinstance(node, ast.Call) and form is Iteration.COPY
-        if form is None or (is_copy and called_name(node) not in ("list", "tuple")):
+        if form is None or called_name(node) == "sorted":
             return form
         user = self.parents[node]
         match user:

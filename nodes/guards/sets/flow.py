@@ -124,9 +124,10 @@ SHALLOW_MODULES = ("itertools", "collections")
 REVEALING = {"pop", "__iter__", "__repr__", "__str__", "__reduce__"}  # set methods that show order
 ITERATING = {  # the built-in functions that begin to iterate at once
     **dict.fromkeys(("iter", "enumerate", "zip", "map", "filter"), Iteration.LOOP),
-    **dict.fromkeys(("min", "max", "sum"), Iteration.LOOP),
-    **dict.fromkeys(("list", "tuple", "sorted", "join"), Iteration.COPY),
+    **dict.fromkeys(("min", "max", "sum", "tuple", "join"), Iteration.LOOP),
+    **dict.fromkeys(("list", "sorted"), Iteration.COPY),
 }
+DICTS = ("dict", "frozendict")
 STORING = {"append", "appendleft", "add", "insert", "setdefault"}
 FETCHING = {"get", "pop", "popleft", "setdefault"}
 
@@ -442,7 +443,7 @@ class Body:
                 pairs = zip(keys, self.visit_all(values), strict=True)
                 return taint | joined(wrapped(part, VALUE) if key else part for key, part in pairs)
             case ast.Starred(value):
-                return self.iterate(node, self.visit(value), form=Iteration.COPY)
+                return self.iterate(node, self.visit(value), form=self.unpacking(node))
             case ast.Await(value):  # a call of `async def` already has the taint of its result
                 return self.visit_result(value, is_blind)
             case ast.Yield(ast.expr() as value):
@@ -464,7 +465,8 @@ class Body:
                 return self.visit_operator(left, operator, right)
             case ast.JoinedStr() if node in self.verdict_texts:
                 pass
-            case ast.FormattedValue(value):
+            # Whatever gets a t-string is assumed to format its values.
+            case ast.FormattedValue(value) | ast.Interpolation(value):
                 self.format(value, self.visit(value))
             case ast.BoolOp(_, values):
                 return joined(map(self.visit_result, values))
@@ -498,12 +500,19 @@ class Body:
         for member in members:
             if isinstance(member, ast.Starred):
                 part = self.visit_result(member.value, is_blind)
-                taint |= wrapped(self.iterate(member, part, is_blind, Iteration.COPY))
+                taint |= wrapped(self.iterate(member, part, is_blind, self.unpacking(member)))
             else:
                 part = self.visit_result(member)
                 taint |= wrapped(part - {(SENDS,)})
             taint |= part & {(SENDS,)}
         return taint
+
+    def unpacking(self, node: ast.Starred) -> Iteration:
+        """Return how `*members` takes the members. Mostly, Python copies them into a list."""
+        match self.uses.parents.get(node):
+            case ast.GeneratorExp() | ast.Call(_, [_]):
+                return Iteration.LOOP
+        return Iteration.COPY
 
     def visit_statement(self, node: ast.stmt) -> None:
         """Apply a statement's assignments to the taints, and visit its expressions."""
@@ -677,10 +686,15 @@ class Body:
             )
             self.visit_all(clause.ifs)
         added = self.taints.get(ADDED)
-        if isinstance(node, ast.DictComp):
-            taint |= wrapped(self.visit(node.key), KEY) | wrapped(self.visit(node.value), VALUE)
-        else:
-            taint |= wrapped(self.visit(node.elt))
+        match node:
+            case ast.DictComp(key, ast.expr() as value):
+                taint |= wrapped(self.visit(key), KEY) | wrapped(self.visit(value), VALUE)
+            case ast.DictComp(table):  # `{**table for ...}`
+                taint |= self.visit(table)
+            case _ if isinstance(node.elt, ast.Starred):
+                taint |= self.visit_display([node.elt], is_blind)
+            case _:
+                taint |= wrapped(self.visit(node.elt))
         if self.taints.get(ADDED) != added:  # the addition repeats for each member
             self.taints[ADDED] = ONE | MANY
         self.taints = outer | attributes_in(self.taints)
@@ -857,7 +871,7 @@ class Body:
         )
         is_builtin = (not owner and kind is None) or isinstance(owner, ast.Constant)  # or `join`
         form = ITERATING.get(name) if is_builtin else None
-        self.iterate(node, joined(arguments) if name == "dict" else given, is_blind, form)
+        self.iterate(node, joined(arguments) if name in DICTS else given, is_blind, form)
         # Sets are only partially ordered, so a sorted list of sets still shows its input's order.
         compares_sets = name in ORDERING and members_of(given) & ANY_SET
         # Ignore the sets inside objects such as a web application, unless `follows_libraries`. The
@@ -883,7 +897,7 @@ class Body:
             return wrapped(wrapped(parts, SECOND))
         if name in ("zip", "product", "combinations", "permutations", "pairwise"):
             return wrapped(wrapped(parts))
-        if name == "dict":
+        if name in DICTS:
             parts |= parts_of(parts) | joined(keywords.values())
         return result | wrapped(parts) | (given & {(SENDS,)})
 

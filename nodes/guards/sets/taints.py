@@ -138,8 +138,10 @@ def taint_from_parts(
         taint |= {(ITERABLE,)}
     if issubclass(kind, defaultdict) and value.default_factory is set:
         taint = frozenset({(VALUE, EMPTY)})
-    for key in islice(dict.keys(value), MAX_MEMBERS) if depth and issubclass(kind, dict) else ():
-        taint |= wrapped(visit(key, depth - 1), KEY)
+    if depth and issubclass(kind, dict | frozendict):
+        base: Any = dict if issubclass(kind, dict) else frozendict
+        for key in islice(base.keys(value), MAX_MEMBERS):
+            taint |= wrapped(visit(key, depth - 1), KEY)
     if issubclass(kind, set | frozenset) and kind not in PLAIN_SETS and contents_of(value)[1:]:
         # A mutable constant set is FIXED: a node stores a reference to it, and not a copy that
         # would become a view.

@@ -1,7 +1,5 @@
 """The documented gaps of class nodes, and the warnings that point at them."""
 
-import sys
-
 import pytest
 
 from roamcheck import ModelError, check
@@ -58,21 +56,17 @@ def is_order_noticed(use, tmp_path):
     return is_violated(result) or bool(result.warnings)
 
 
-def test_a_loop_over_a_set_of_unknown_origin_is_noticed(tmp_path):
-    assert is_order_noticed("[k for k in members][0]", tmp_path)
-
-
-@known_hole
-@pytest.mark.parametrize("use", ["members.pop()", "[*dict.fromkeys(members)][0]"])
-def test_fixme_any_use_of_a_set_of_unknown_origin_is_noticed(use, tmp_path):
+@pytest.mark.parametrize("use", ["[k for k in members][0]", "tuple(members)[0]"])
+def test_a_loop_over_a_set_of_unknown_origin_is_noticed(use, tmp_path):
     assert is_order_noticed(use, tmp_path)
 
 
-@pytest.mark.xfail(
-    sys.version_info >= (3, 13), strict=True, raises=AssertionError, reason="known hole"
+@known_hole
+@pytest.mark.parametrize(
+    "use", ["members.pop()", "[*dict.fromkeys(members)][0]", "list(members)[0]", "[*members][0]"]
 )
-def test_fixme_a_copy_of_a_set_of_unknown_origin_is_noticed(tmp_path):
-    assert is_order_noticed("list(members)[0]", tmp_path)
+def test_fixme_any_use_of_a_set_of_unknown_origin_is_noticed(use, tmp_path):
+    assert is_order_noticed(use, tmp_path)
 
 
 @known_hole

@@ -40,7 +40,7 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.NotIn: lambda item, container: item not in container,
 }
 SEQUENCES = (tuple, str, list, deque, bytes, bytearray)
-SIZED = (*SEQUENCES, frozenset, set, dict)
+SIZED = (*SEQUENCES, frozenset, set, dict, frozendict)
 SETS = (frozenset, set)
 ABSENT = object()  # the value of a part that reads what the current state lacks
 MAX_LENGTH = 500  # characters
@@ -73,7 +73,7 @@ def example_condition(nodes: Mapping[str, object]) -> str:
         for field, value in reversed(readable_fields(node).items()):
             if field.startswith("_"):
                 continue
-            if isinstance(value, tuple | frozenset | list | set | dict):
+            if isinstance(value, tuple | frozenset | list | set | dict | frozendict):
                 return f"len({name}.{field}) > 1"
             if isinstance(value, Enum):
                 return f"{name}.{field}.name == {value.name!r}"
@@ -298,11 +298,10 @@ def get_field(record: object, name: str) -> object:
 
 def get_item(sequence: object, index: object) -> object:
     """Return `sequence[index]`, or ABSENT. Raises ConditionError if the types do not fit."""
-    if isinstance(sequence, dict):
+    if isinstance(sequence, dict | frozendict):
         with suppress(TypeError):  # an unhashable key
-            if index in sequence:  # indexing a defaultdict would add the key
-                return dict.__getitem__(sequence, index)
-    if isinstance(sequence, dict | None):
+            return sequence.get(index, ABSENT)  # indexing a defaultdict would add the key
+    if isinstance(sequence, dict | frozendict | None):
         return ABSENT
     if not isinstance(sequence, SEQUENCES) or not isinstance(index, int):
         got = f"{brief(sequence)}[{brief(index)}]"

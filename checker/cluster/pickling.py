@@ -20,7 +20,7 @@ from functools import _lru_cache_wrapper, lru_cache
 from hashlib import sha256
 from importlib.util import resolve_name
 from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, LazyImportType, ModuleType
 from typing import Any
 
 from pyspark import cloudpickle
@@ -28,6 +28,7 @@ from pyspark.cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_CLASS as C
 
 from roamcheck.checker.verdicts.failures import summarize
 from roamcheck.nodes.analysis.origins import is_user_path, top_level
+from roamcheck.nodes.guards.lazy_imports import resolve_lazy_imports
 
 from .bundle import DYNAMIC_IMPORT, NEVER_SHIPPED, Bundle, BundleBuilder
 from .failures import ShippingError
@@ -128,7 +129,12 @@ class ModelPickler(cloudpickle.Pickler):  # type: ignore[misc,unused-ignore]
                 _ = obj.__annotations__
         if isinstance(obj, ModuleType):
             if obj.__name__ in self.by_value:  # unlike cloudpickle's reducer, this allows cycles
-                state = {key: item for key, item in vars(obj).items() if key not in NOT_COPIED}
+                state = {
+                    key: item
+                    for key, item in vars(obj).items()
+                    # A lazy import that is still pending is one that the model does not name.
+                    if key not in NOT_COPIED and type(item) is not LazyImportType
+                }
                 return ModuleType, (obj.__name__,), state
             self.builder.add_import(top_level(obj.__name__))
         # By default an `lru_cache` wrapper is pickled by name, without the user's function.
@@ -237,6 +243,7 @@ def pickle_object(value: object, strings: Iterable[str] = ()) -> PickledObject:
 
     `strings` are further possible names of data files, such as the values of parameters.
     """
+    resolve_lazy_imports(value)
     builder = BundleBuilder(sys.path, strings)
     class_names: dict[type, str] = {}
     files: set[str] = set()

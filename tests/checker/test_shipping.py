@@ -47,6 +47,9 @@ CASES = {
     "namespace": ("from space.tuning import STEP", "", "space/tuning.py"),
     "lazy": ("", "from tuning import STEP", "tuning.py"),
     "lazy-relative": ("", "from .tuning import STEP", "proto/tuning.py"),
+    "lazy-statement": ("lazy from .tuning import STEP", "", "proto/tuning.py"),
+    "lazy-module": ("lazy import tuning, absent", "STEP = tuning.STEP", "tuning.py"),
+    "lazy-submodule": ("lazy import proto.tuning", "STEP = proto.tuning.STEP", "proto/tuning.py"),
     "dynamic": ("", "STEP = importlib.import_module(f'tuning{message}').STEP", "tuning0.py"),
     "plug-in": ("", "STEP = importlib.import_module('.' + chr(120), 'proto').STEP", "proto/x.py"),
     "sys-path": (
@@ -130,6 +133,13 @@ def test_file_is_shipped_with_what_it_needs_and_hides_stale_modules(case, execut
 def test_function_is_shipped_with_what_it_needs(case, execute):
     write_model(*CASES[case])
     assert execute(ship(imported_function())) == "Violated"
+
+
+@pytest.mark.parametrize("case", ["lazy-statement", "lazy-module", "lazy-submodule"])
+@pytest.mark.parametrize("target", ["proto/net.py", imported_function])
+def test_a_lazy_import_is_shipped_like_any_other(target, case, execute):
+    write_model(*CASES[case])
+    assert execute(ship(target() if callable(target) else target)) == "Violated"
 
 
 @pytest.mark.parametrize("target", ["proto.net:counter", "mine.py:counter", imported_function])

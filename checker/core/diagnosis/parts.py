@@ -165,7 +165,7 @@ def plain_text(value: Any) -> str:
             words.append(repr(item))
             continue
         words.append("·")
-        if is_a(item, tuple | frozenset):
+        if is_a(item, tuple | frozenset | frozendict):
             pending += contents_of(item)
         elif id(item) not in entered and not callable(item) and not is_a(item, Enum | Symbolic):
             entered.add(id(item))

@@ -23,6 +23,7 @@ from roamcheck.model.network import ALL
 from .factories import BOOLEANS, NOT_PARSED, parse_literal
 
 SEQUENCES = (list, tuple, set, frozenset)
+TABLES = dict, frozendict
 
 
 class MisfitError(ValueError):
@@ -86,7 +87,7 @@ class Annotation:
             return value
         try:
             is_instance = kind is Parameter.empty or isinstance(value, kind)
-            containers = [each for each in (*SEQUENCES, dict) if issubclass(each, kind)]
+            containers = [each for each in (*SEQUENCES, *TABLES) if issubclass(each, kind)]
         except TypeError:  # `Any`, a protocol or the like, against which nothing can be tested
             return value
         if containers and issubclass(kind, Iterable) and (get_args(hint) or not is_instance):
@@ -99,6 +100,7 @@ class Annotation:
         """Convert a container to one of `kinds`, and its items to `hints`. Raises MisfitError."""
         source = text.strip()
         is_unchanged = type(value) in kinds
+        tables = [kind for kind in kinds if kind in TABLES]
 
         def item(hint: Any, node: Any) -> Any:
             nonlocal is_unchanged
@@ -111,12 +113,12 @@ class Annotation:
 
         with suppress(*NOT_PARSED):
             match ast.parse(source, mode="eval").body:
-                case ast.Dict(keys, values) if dict in kinds and all(keys):
+                case ast.Dict(keys, values) if tables and all(keys):
                     of_key, of_value, *_ = *hints, Any
                     pairs = zip(keys, values, strict=True)
                     mapping = {item(of_key, k): item(of_value, v) for k, v in pairs}
-                    return value if is_unchanged else mapping
-                case ast.List(nodes) | ast.Tuple(nodes) | ast.Set(nodes) if kinds != [dict]:
+                    return value if is_unchanged else tables[0](mapping)
+                case ast.List(nodes) | ast.Tuple(nodes) | ast.Set(nodes) if kinds != tables:
                     if kinds != [tuple] or hints[-1] is ...:
                         hints = hints[:1] * len(nodes)
                     items = [item(*pair) for pair in zip(hints, nodes, strict=True)]

@@ -89,7 +89,7 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
 
 
 def has_named_nodes(graph: object) -> bool:
-    return isinstance(graph, dict) and all(type(name) is str for name in graph)
+    return isinstance(graph, dict | frozendict) and all(type(name) is str for name in graph)
 
 
 def shell_word(text: str) -> str:
@@ -101,6 +101,6 @@ def with_names(value: Any) -> Any:
     """Return `value` with each member of an `Enum` replaced by its name."""
     if type(value) in (list, tuple):
         return type(value)(map(with_names, value))
-    if type(value) is dict:
-        return dict(map(with_names, value.items()))
+    if type(value) in (dict, frozendict):
+        return type(value)(map(with_names, value.items()))
     return value.name if isinstance(value, Enum) else value

@@ -54,7 +54,7 @@ def _parts(value: Any, seen: dict[int, tuple[int, object]]) -> Iterator[str]:
 def _members(value: Any, seen: dict[int, tuple[int, object]]) -> list[Any]:
     if isinstance(value, tuple | list):
         return [*value]
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return [*value.items()]
     if isinstance(value, set | frozenset):
         return sorted("\0".join(_parts(member, dict(seen))) for member in value)

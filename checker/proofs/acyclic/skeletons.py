@@ -101,7 +101,7 @@ class Parts(NamedTuple):
 
 
 def is_mutable(kind: Any) -> bool:
-    if issubclass(kind, (tuple, frozenset, int, float, str, bytes, range)):
+    if issubclass(kind, (tuple, frozenset, frozendict, int, float, str, bytes, range)):
         return False
     return not is_frozen(kind)
 
@@ -288,7 +288,7 @@ class Splitter:
         if kind is list or kind is deque:
             maker: Any = (kind, value.maxlen) if kind is deque else (kind,)
             return "list", maker, tuple([below(*each) for each in enumerate(value)])
-        if kind in (dict, defaultdict, OrderedDict, Counter) and not extras:
+        if kind in (dict, frozendict, defaultdict, OrderedDict, Counter) and not extras:
             maker = (kind, below("", value.default_factory)) if kind is defaultdict else (kind,)
             rows = []
             for key, part in value.items():

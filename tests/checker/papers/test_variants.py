@@ -70,7 +70,10 @@ def test_variant_and_original_alternate_in_one_process(mine):
     assert [*map(outcome, protocols)] == [(True, 18), (False, 19)] * 2
 
 
-def test_digest_covers_imports_and_captured_values(mine):
+@pytest.mark.parametrize("statement", ["import", "lazy import"])
+def test_digest_covers_imports_and_captured_values(mine, statement):
+    Path(mine).write_text(MINE.replace("import my_hops", f"{statement} my_hops"))
+
     def digest(protocol):
         return roamcheck.load(FAR, protocol=protocol).digest()
 
@@ -96,11 +99,18 @@ def by_late_import(i, b_j, m, rules):
 
 
 TABLE = {"bmig": on_bmig}
+FROZEN_TABLE = frozendict(TABLE)
 
 
 @pytest.mark.parametrize(
     "handler",
-    [by_attribute, by_late_import, partial(on_bmig), lambda *given: TABLE["bmig"](*given)],
+    [
+        by_attribute,
+        by_late_import,
+        partial(on_bmig),
+        lambda *given: TABLE["bmig"](*given),
+        lambda *given: FROZEN_TABLE["bmig"](*given),
+    ],
 )
 def test_original_that_a_replacement_calls_sees_the_other_replacements(handler):
     protocol = variant(closer(is_closer), replace={on_bmig: handler})

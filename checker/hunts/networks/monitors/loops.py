@@ -33,7 +33,7 @@ class LoopWatch:
     def __init__(self, prop: WatchedProperty, next_hop: NextHop) -> None:
         self.prop = prop
         # By node, its next hops: one entry per destination, or a single entry without destinations.
-        self.hops: dict[Part, list[Hops]] = {}
+        self.hops: dict[str, list[Hops]] = {}
         self.has_seen_all = True  # false once a node could not be asked
         has_destination = takes_destination(next_hop)
         on_hop = hop_listener(prop.layout, prop.func)  # the property itself may never be called
@@ -61,7 +61,7 @@ class LoopWatch:
         if not self.hops:
             self.has_seen_all = all(self.ask(state, name) for name in self.prop.names)
             return not self.has_seen_all or self.any_goes_astray()
-        if self.hops.keys().isdisjoint(changed):
+        if not any(map(self.hops.__contains__, changed)):
             return False
         names: Any = filter(self.hops.__contains__, changed)
         before = {name: self.hops[name] for name in names}

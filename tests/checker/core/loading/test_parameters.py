@@ -77,6 +77,7 @@ def passed(parameter, text):
         ("tuple['Mode', ...]", "fast,1", (Mode.FAST, Mode.SAFE)),
         ("str | Sequence[str]", "[1.10, 2]", ["1.10", "2"]),
         ("dict[str, tuple[str, int]]", "{1: (2, 3)}", {"1": ("2", 3)}),
+        ("frozendict[str, int]", "{1: 2}", frozendict({"1": 2})),
         ("int", "ALL", ALL),
         ("float", "1", 1),
         ("bool", "0", 0),

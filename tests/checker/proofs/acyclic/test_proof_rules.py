@@ -122,6 +122,11 @@ def test_the_router_is_proved_while_operands_are_exchanged(prove):
     assert (verdict.answer, verdict.raising) == (PROVED, ()), verdict
 
 
+def test_a_router_may_keep_a_frozendict(prove):
+    method = "def start(self): self.weights = frozendict(near=1)"
+    assert prove(method=method).answer == PROVED
+
+
 @pytest.mark.parametrize(
     ("handler", "parts"),
     [

@@ -406,6 +406,14 @@ def read(fd: int, length: int) -> bytes:
     return data
 
 
+@replaces("readinto", by_descriptor=True)
+def readinto(fd: int, buffer: Any) -> int:
+    target = memoryview(buffer).cast("B")
+    data = read(fd, len(target))
+    target[: len(data)] = data
+    return len(data)
+
+
 @replaces("pwrite")
 def pwrite(fd: int, data: Any, offset: int) -> int:
     """Write at `offset`, without moving the position. A gap after the old end becomes zeros.

@@ -79,12 +79,14 @@ def as_real(function: Callable[..., object], /, *arguments: Any, **options: Any)
         CURRENT.reset(previous)
 
 
-def import_unless_missing(_node: Node, name: str, importer: object) -> object:
+def import_unless_missing(_node: Node, name: str, importer: object, **options: bool) -> object:
     """Import a module as importlib's `_find_and_load` does, but cache failures.
 
     A failed import is slow, and some libraries try one on every call. The cache key includes
     `sys.path`, since another path may succeed.
     """
+    if options.get("lazy_submodule"):  # a missing module then raises no error
+        return FIND_AND_LOAD(name, importer, **options)
     effects: Any = CURRENT.value
     missing = effects.references.globals.missing_modules  # messages, shared by all programs
     if (key := (name, *sys.path)) in missing and name not in sys.modules:
@@ -132,6 +134,8 @@ if hasattr(os, "uname"):
 ENVIRONMENT = {name: for_programs(name, answer) for name, answer in ANSWERS.items()}
 # Make these calls do nothing: a program has its own `os.environ`, and starts no subprocess.
 ENVIRONMENT |= dict.fromkeys(("os.putenv", "os.unsetenv"), lambda node, *_: None)
+if hasattr(os, "_clearenv"):  # `os.environ.clear` calls it, where the C library has `clearenv`
+    ENVIRONMENT["os._clearenv"] = lambda node: None
 ENVIRONMENT["_frozen_importlib._find_and_load"] = import_unless_missing
 ENVIRONMENT["logging.LogRecord.__init__"] = make_log_record
 

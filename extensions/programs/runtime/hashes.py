@@ -32,8 +32,9 @@ from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.host_threads import Shield
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .frames import is_program_code, is_users
+from .frames import is_program_code, is_users, line_of
 from .set_watch import SetWatch
 
 BASE_TYPE, HAS_GC = 1 << 10, 1 << 14  # CPython's Py_TPFLAGS_BASETYPE and Py_TPFLAGS_HAVE_GC
@@ -41,6 +42,10 @@ UNSET = object()
 ASYNCIO_SHIELD = Shield([(asyncio, "Future"), (asyncio, "Task")])
 DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
 ONE_ORDER = "only one iteration order of each set is tried"
+ALREADY_DONE = (
+    "{name} passes several finished tasks to asyncio.as_completed at {line}, which returns them in"
+    " any order, but only one is checked; use asyncio.wait, or iterate over a list"
+)
 SETS = (set, frozenset, weakref.WeakSet)
 # The names that suggest a set. The name `set` is tested apart, since it may mean `Event.set`.
 SET_MAKERS = {"frozenset", "WeakSet", "all_tasks"}
@@ -84,6 +89,9 @@ class Task(asyncio.Task[Any], metaclass=StandsForBase):
             options["name"] = ""
         super().__init__(coro, **options)
         self.is_new = False
+        # An eager task may have ended already, so the loop would never meet it or its exception.
+        if options.get("eager_start") and (watch := getattr(self._loop, "watch", None)):
+            watch(self)
 
     @override
     def get_name(self) -> str:
@@ -261,11 +269,23 @@ def all_tasks(program: Any, loop: Any = None) -> set[asyncio.Task[Any]]:
 
 
 def as_completed(program: object, fs: Any, **options: Any) -> Any:
-    """Replace `asyncio.as_completed`, which starts coroutines in the order of their addresses."""
-    # Otherwise asyncio reports the misuse.
-    if not (asyncio.isfuture(fs) or asyncio.iscoroutine(fs)):
-        fs = [*map(asyncio.ensure_future, dict.fromkeys(fs))]
-    return asyncio.tasks.as_completed(fs, **options)
+    """Replace `asyncio.as_completed`, which puts `fs` into a set.
+
+    The order of that set decides which coroutine starts first, and which of the finished tasks is
+    returned first. Only the given order is tried.
+    """
+    if asyncio.isfuture(fs) or asyncio.iscoroutine(fs):  # asyncio reports the misuse
+        return asyncio.tasks.as_completed(fs, **options)
+    futures = [*map(asyncio.ensure_future, dict.fromkeys(fs))]
+    effects: Any = CURRENT.value
+    if len(futures) > 1:
+        effects.precision.assume(effects.name, ONE_ORDER)
+    caller = sys._getframe(2)  # behind the stub's dispatcher
+    if is_users(caller) and sum(future.done() for future in futures) > 1:
+        text = ALREADY_DONE.format(name=effects.name, line=line_of(caller))
+        warning = CodedWarning(Code.SET_ORDER, text)
+        effects.precision.warnings.setdefault("order of as_completed", warning)
+    return asyncio.tasks.as_completed(futures, **options)
 
 
 ORDERED_FUNCTIONS: dict[str, Callable[..., Any]] = {

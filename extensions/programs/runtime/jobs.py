@@ -19,7 +19,7 @@ from __future__ import annotations
 import asyncio
 import errno
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, InterpreterPoolExecutor, ThreadPoolExecutor
 from contextlib import nullcontext
 from contextvars import Context, copy_context
 from functools import partial
@@ -37,7 +37,7 @@ from .addresses import Address
 from .lasting import watched_by
 from .precision import precision_of
 from .races import AccessWatch, Footprint, Footprints, race_warning
-from .refusals import BLOCKING, JOB_WAITS, RUNNING, Refused, refuse, stop
+from .refusals import BLOCKING, INTERPRETER, JOB_WAITS, RUNNING, Refused, refuse, stop
 from .sockets.endpoint import Socket, may_happen
 from .sockets.kernel import Kernel
 from .sockets.options import failure
@@ -529,6 +529,12 @@ def job_position(timer: str) -> int:
 # ---- stubs ---------------------------------------------------------------------------------------
 
 
+def require_threads(executor: object) -> None:
+    """Refuse an `InterpreterPoolExecutor`, whose calls would wrongly share the program's data."""
+    if is_a(executor, InterpreterPoolExecutor):
+        refuse("InterpreterPoolExecutor", INTERPRETER)
+
+
 def init_executor(
     _node: Node,
     executor: Any,
@@ -542,6 +548,7 @@ def init_executor(
     The real defaults use the number of processors, and a process-wide counter for the threads'
     names.
     """
+    require_threads(executor)
     workers = MAX_WORKERS if max_workers is None else max_workers
     INIT_EXECUTOR(executor, workers, thread_name_prefix or "executor", initializer, initargs)
     executor._work_queue = Queue()  # it stays empty, and the state of a `SimpleQueue` is unreadable
@@ -549,6 +556,7 @@ def init_executor(
 
 def submit(node: JobOwner, executor: Any, function: Any, /, *arguments: Any, **options: Any) -> Job:
     """Stand for `ThreadPoolExecutor.submit`: queue the call for a later step, with no thread."""
+    require_threads(executor)  # it may have been made at import
     if executor._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
     loop = node._loop

@@ -14,6 +14,7 @@ called there, if any.
 
 from __future__ import annotations
 
+import os
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -31,6 +32,9 @@ from roamcheck.nodes.support.progress import PROGRESS
 
 THREAD = "threads are not modelled; use asyncio.to_thread or an executor, or stub the call"
 PROCESS = "subprocesses are not modelled; make it another Program, or stub the call"
+INTERPRETER = "other interpreters are not modelled; use asyncio.to_thread, or stub the call"
+REAL_ENVIRONMENT = "a Program has only its own os.environ; change that, or stub the call"
+REAL_TIMER = "it runs on the real clock; use asyncio.sleep or loop.call_later"
 PIPE = "pipes and Unix sockets are not modelled; use TCP, or stub the call"
 TLS = "TLS is modelled only on an event loop; pass ssl= to asyncio, or stub the call"
 BLOCKING = "it blocks the event loop; await its counterpart in asyncio"
@@ -81,7 +85,11 @@ FUNCTIONS = {
     "asyncio.Runner.run": OTHER_LOOP,
     "asyncio.new_event_loop": OTHER_LOOP,
     "asyncio.events.new_event_loop": OTHER_LOOP,
+    "_interpreters.create": INTERPRETER,
+    "os._create_environ": REAL_ENVIRONMENT,  # `os.reload_environ` calls it
 }
+if hasattr(os, "timerfd_create"):  # only on Linux
+    FUNCTIONS["os.timerfd_create"] = REAL_TIMER
 NO_SIGNAL = "no signal arrives, so the signal handlers of {} never run"
 # These modules open a pipe first, but the user should get the advice about subprocesses.
 PROCESS_MODULES = ("subprocess", "multiprocessing", "concurrent.futures.process")

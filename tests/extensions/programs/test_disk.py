@@ -376,6 +376,8 @@ def test_rarely_used_calls_act_like_real_ones(tmp_path):
         twin = os.dup(fd)
         assert os.writev(twin, [b"ab", b"c"]) == os.lseek(fd, 0, os.SEEK_CUR) == 3
         assert fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDWR
+        os.lseek(fd, 1, os.SEEK_SET)
+        assert os.readinto(fd, buffer := bytearray(3)) == 2 and buffer == b"bc\\0"
         os.link("x", "y")
         os.chown("y", -1, -1)
         status = os.stat("y")

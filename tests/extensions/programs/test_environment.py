@@ -1,5 +1,6 @@
 """What a program learns about its process needs no stub, and is the same in every process."""
 
+import subprocess
 import sys
 
 import pytest
@@ -53,6 +54,43 @@ def test_a_module_is_imported_lazily_as_if_at_the_top(tmp_path, monkeypatch):
         assert OneProgram(body, "subject.result").check(tmp_path).ok
     finally:
         sys.modules.pop("lazy_library", None)
+
+
+def test_a_lazy_submodule_is_imported_when_a_task_first_names_it(tmp_path, monkeypatch):
+    package = tmp_path / "lazy_package"
+    package.mkdir()
+    (package / "__init__.py").write_text("lazy import lazy_package.part as _")
+    (package / "part.py").write_text("VALUE = 7")
+    monkeypatch.syspath_prepend(tmp_path)
+    body = "self.result = getattr(lazy_package, 'trap'[::-1]).VALUE"
+    try:
+        assert OneProgram(body, "subject.result == 7", "import lazy_package").check(tmp_path).ok
+    finally:
+        sys.modules.pop("lazy_package", None)
+        sys.modules.pop("lazy_package.part", None)
+
+
+def test_a_lazily_imported_function_is_served(tmp_path):
+    module = """
+        lazy from random import randint
+        lazy from socket import gethostname
+        lazy from time import monotonic
+    """
+    body = """
+        start = monotonic()
+        await asyncio.sleep(50)
+        assert monotonic() - start > 40 and gethostname() == "subject"
+        self.result = randint(1, 3)
+    """
+    options = "sometimes=[lambda subject: subject.result == 3],"
+    assert OneProgram(body, "bool(subject.result)", module, options=options).check(tmp_path).ok
+
+
+def test_clearing_the_environment_leaves_the_real_one(tmp_path, monkeypatch):
+    monkeypatch.setenv("KEPT", "yes")
+    body = "os.environ.clear()\nself.result = not os.environ"
+    assert OneProgram(body, "subject.result").check(tmp_path).ok
+    assert subprocess.check_output("echo $KEPT", shell=True, text=True) == "yes\n"
 
 
 def test_a_finalizer_runs_in_its_own_node_only(tmp_path):

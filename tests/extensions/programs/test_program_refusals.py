@@ -18,6 +18,10 @@ FORBIDDEN = [
     ("subprocess.run([sys.executable, '-V'])", "subprocess.run", "subprocesses"),
     ("os.system('')", "os.system", "subprocesses"),
     ("await asyncio.create_subprocess_shell('')", "asyncio.create_subprocess_shell", "subproc"),
+    ("interpreters.create()", "concurrent.interpreters.create", "interpreters"),
+    ("futures.InterpreterPoolExecutor()", "concurrent.futures.InterpreterPoolExecutor", "interp"),
+    ("os.reload_environ()", "os.reload_environ", "its own os.environ"),
+    ("os.timerfd_create(time.CLOCK_MONOTONIC)", "os.timerfd_create", "real clock"),
     ("os.pipe()", "os.pipe", "pipes"),
     ("socket.socket(socket.AF_UNIX)", "socket.socket", "pipes"),
     ("await loop.connect_read_pipe(None, None)", "loop.connect_read_pipe", "pipes"),
@@ -55,7 +59,7 @@ def listener():
 
 @pytest.mark.parametrize(("call", "name", "advice"), FORBIDDEN)
 def test_a_swallowed_call_is_refused_by_name_and_line(call, name, advice, tmp_path):
-    program = OneProgram(swallowing(call))
+    program = OneProgram(swallowing(call), module="from concurrent import futures, interpreters")
     text = refusal(program, tmp_path)
     assert f"subject calls {name}() at {program.location(call)}: " in text
     assert advice in text

@@ -275,7 +275,7 @@ def as_completed(program: object, fs: Any, **options: Any) -> Any:
     returned first. Only the given order is tried.
     """
     if asyncio.isfuture(fs) or asyncio.iscoroutine(fs):  # asyncio reports the misuse
-        return asyncio.tasks.as_completed(fs, **options)
+        return asyncio.tasks.as_completed(fs, **options)  # type: ignore[arg-type]
     futures = [*map(asyncio.ensure_future, dict.fromkeys(fs))]
     effects: Any = CURRENT.value
     if len(futures) > 1:

@@ -1,7 +1,5 @@
 """A program's set gets a warning only if a step may have shown one of its several orders."""
 
-import sys
-
 import pytest
 
 from roamcheck import check
@@ -9,7 +7,6 @@ from support.one_program import OneProgram
 from support.sampling import search
 from support.tables import sample
 
-sees_copies = pytest.mark.skipif(sys.version_info >= (3, 13), reason="list(s) bypasses the watch")
 MODULE = """
 log = logging.LoggerAdapter(logging.getLogger("subject"), {})
 
@@ -17,7 +14,7 @@ class Members(set):
     pass
 
 def first(members):
-    return [*members][:1]
+    return [x for x in members][:1]
 
 async def idle():
     while True:
@@ -38,8 +35,6 @@ TASKS = (
 USES = [
     "for x in s: self.result = x",
     "self.result = [x for x in s]",
-    "self.result = list(s)",
-    "self.result = [0, *s]",
     "self.result = next(iter(s))",
     "self.result = ','.join(s)",
     "self.result = max(s, key=len)",
@@ -53,12 +48,10 @@ def warnings_of(body, folder, expected="True", run=check, **options):
     return run(OneProgram(body, expected, MODULE).write(folder), **options).warnings
 
 
-@sees_copies
 def test_sets_of_one_member_have_one_order(tmp_path):
     assert not warnings_of("\n".join(f"s = set('a')\n{use}" for use in USES), tmp_path)
 
 
-@sees_copies
 @pytest.mark.parametrize("use", USES)
 def test_a_second_member_counts_even_if_no_state_has_it(use, tmp_path):
     body = f"s = set()\ns.add('a'), s.add('b')\n{use}\ndel s"
@@ -66,12 +59,11 @@ def test_a_second_member_counts_even_if_no_state_has_it(use, tmp_path):
     assert warning.endswith("iterate over sorted(...) instead")
 
 
-@sees_copies
 def test_only_the_line_that_met_several_members_is_named(tmp_path):
-    body = "one, two = {1}, {1, 2}\nself.result = [*one]\nself.result = [*two]"
+    body = "one, two = {1}, {1, 2}\nself.result = next(iter(one))\nself.result = next(iter(two))"
     program = OneProgram(body)
     (warning,) = program.check(tmp_path).warnings
-    assert f"iterated at {program.location('[*two]')}, where" in warning
+    assert f"iterated at {program.location('iter(two)')}, where" in warning
 
 
 @pytest.mark.parametrize(
@@ -88,6 +80,9 @@ def test_live_runs_are_watched_too(run, options, members, tmp_path):
     ("body", "expected"),
     [
         ("self.result = [x for x in Members('ab')]", "True"),
+        ("self.result = list(set('ab'))", "True"),
+        ("self.result = [0, *set('ab')]", "True"),
+        ("self.result = sorted(set('ab'), key=len)", "True"),
         ("self.result = [*dict.fromkeys(set('ab'))]", "True"),
         ("self.result = [*itertools.chain(set('ab'))]", "True"),
         ("lists = map(list, [set('ab')])\nself.result = next(lists)", "True"),
@@ -104,13 +99,8 @@ def test_iterations_that_the_watch_may_miss_keep_their_warning(body, expected, t
     [
         TASKS.format("asyncio.sleep(2)") + "await asyncio.wait(tasks, timeout=1)",
         TASKS.format("asyncio.sleep(2)") + "for each in asyncio.as_completed(tasks): await each",
-        pytest.param(
-            TASKS.format("asyncio.sleep(2)") + "await asyncio.gather(*tasks)", marks=sees_copies
-        ),
+        TASKS.format("asyncio.sleep(2)") + "await asyncio.gather(*tasks)",
         TASKS.format("idle()") + "for task in tasks: task.cancel()",
-        pytest.param(
-            TASKS.format("idle()") + "for t in list(tasks): t.cancel()", marks=sees_copies
-        ),
         "s = set('ab')\nlog.info('%s', ', '.join(s), extra={'all': [x.upper for x in s]})",
         "for x in set('ab'): log.critical('left: %s', x)",
     ],

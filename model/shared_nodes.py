@@ -62,4 +62,6 @@ def _part_key(value: Any, depth: int) -> Hashable:
         return kind, value
     if depth and (kind is tuple or kind is frozenset):
         return kind, *(_part_key(item, depth - 1) for item in value)
+    if depth and kind is frozendict:
+        return kind, *(_part_key(item, depth) for item in value.items())
     return id(value)

@@ -21,7 +21,7 @@ from os.path import basename
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.support.inspection import closure_of, is_module
+from roamcheck.nodes.support.inspection import DICTS, closure_of, is_module
 
 from .analysis.bytecode import global_names, nested_code
 from .analysis.origins import Origin, module_origin, origin_of
@@ -245,8 +245,8 @@ class CallSearch:
         elif is_module(value):
             if self.is_users(value.__name__, origin_of(vars(value))):
                 self.owners.append(value)
-        elif kind in (tuple, list, dict):
-            self.queue += islice(value.values() if kind is dict else value, MAX_MEMBERS)
+        elif kind in (tuple, list, *DICTS):
+            self.queue += islice(value.values() if kind in DICTS else value, MAX_MEMBERS)
         elif self.is_users_class(kind):
             self.queue += [kind, *attributes(value).values()]
 

@@ -16,7 +16,7 @@ from functools import cached_property
 from typing import Any
 
 from roamcheck.nodes.guards.functions import HISTORY_ADVICE
-from roamcheck.nodes.support.inspection import is_a, own_dict, stored_attribute
+from roamcheck.nodes.support.inspection import DICTS, is_a, own_dict, stored_attribute
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .table import LocalState, freeze_node
@@ -82,7 +82,7 @@ def repeat_reads(fresh: Any, used: Any, seen: set[int]) -> None:
     if issubclass(kind, defaultdict):
         for key in [*used][len(fresh) :]:
             fresh[key]
-    if issubclass(kind, dict):
+    if issubclass(kind, DICTS):
         for pair in zip(fresh.values(), used.values(), strict=False):
             repeat_reads(*pair, seen)
     elif issubclass(kind, list | tuple | deque):

@@ -79,7 +79,7 @@ class Savepoint:
             self.undo.append(partial(refill, value, items))
             # The content of a bytearray is bytes, which hold no objects.
             yield from () if isinstance(items, bytes) else items
-        elif is_a(value, tuple | frozenset):  # immutable, but its items may change
+        elif is_a(value, tuple | frozenset | frozendict):  # immutable, but its items may change
             yield from contents_of(value)
         elif is_a(value, array):
             self.undo.append(partial(value.__setitem__, slice(None), value[:]))

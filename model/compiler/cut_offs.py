@@ -109,7 +109,7 @@ def kind_of(message: object) -> str:
     if isinstance(message, str | Enum):
         return tag_text(message)
     is_plain = kind.__module__ == "builtins"
-    if isinstance(message, dict):
+    if isinstance(message, dict | frozendict):
         fields: Mapping[str, Any] = message
     else:
         fields = {} if is_plain else attributes(message)

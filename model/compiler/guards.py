@@ -24,7 +24,7 @@ from .user_code import function_moves, property_functions
 if TYPE_CHECKING:
     from roamcheck.nodes.guards.outside_reads import OutsideReads
 
-NOT_DATA = (tuple, frozenset, CellType, ModuleType, property, staticmethod, classmethod)
+NOT_DATA = (tuple, frozenset, frozendict, CellType, ModuleType, property, staticmethod, classmethod)
 
 
 class GuardHooks(Hooks):

@@ -39,6 +39,7 @@ BUILT_IN: dict[type, tuple[Conversion, Conversion]] = {
     set: (lambda value: tuple(sorted(value, key=sort_key)), set),
     list: (tuple, list),
     dict: (lambda value: tuple(value.items()), dict),
+    frozendict: (lambda value: tuple(value.items()), frozendict),
     bytes: (bytes.hex, bytes.fromhex),
     int: (hex, lambda text: int(text, 16)),
     float: (repr, lambda text: nan if text == "nan" else float(text)),
@@ -48,7 +49,8 @@ BUILT_IN: dict[type, tuple[Conversion, Conversion]] = {
     type(...): (lambda _: None, lambda _: ...),
 }
 DECODERS = {kind.__name__: decode for kind, (_, decode) in BUILT_IN.items()}
-BASES = (tuple, frozenset, str, bytes, int, float, dict)  # the built-ins that messages may extend
+# The built-ins that messages may extend.
+BASES = (tuple, frozenset, frozendict, str, bytes, int, float, dict)
 
 
 class MessageCodec:

@@ -47,8 +47,8 @@ def is_reference(value: Any) -> bool:
     """Return whether the value compares by identity, so that a message must refer to it by name."""
     kind: Any = type(value)
     by_address = kind.__eq__ is object.__eq__ and not isinstance(value, Enum | ModuleType)
-    # `type(len)` is the type of built-in functions, which defines its own `__eq__`.
-    return by_address or isinstance(value, type) or kind is type(len)
+    # Sentinels and built-in functions, such as `len`, define their own `__eq__`.
+    return by_address or isinstance(value, type) or kind in (sentinel, type(len))
 
 
 def is_library(definition: Any, packages: Container[str]) -> bool:

@@ -56,6 +56,9 @@ def stable_repr(value: Any) -> str:
     kind: Any = type(value)
     if kind is frozenset and value:
         return f"frozenset({{{', '.join(sorted(map(stable_repr, value)))}}})"
+    if kind is frozendict and value:
+        items = (f"{stable_repr(key)}: {stable_repr(item)}" for key, item in value.items())
+        return f"frozendict({{{', '.join(items)}}})"
     if kind is tuple:
         return f"({', '.join(map(stable_repr, value))}{',' if len(value) == 1 else ''})"
     is_generated = kind.__repr__ is format_record or hasattr(kind.__repr__, "__wrapped__")

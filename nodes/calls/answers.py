@@ -111,7 +111,7 @@ def require_hashable(value: Any, where: HandlerCall | str) -> None:
         label, mutable = find_unhashable(value)
         raise ModelError(
             f"{where}: {label}{mutable!r} is a {type(mutable).__name__}, which is mutable;"
-            " use a tuple, a frozenset or a frozen dataclass"
+            " use a tuple, a frozenset, a frozendict or a frozen dataclass"
         ) from None
 
 
@@ -122,6 +122,8 @@ def find_unhashable(value: Any, name: str = "") -> tuple[str, Any]:
         parts = [(f"field {field.name}: ", getattr(value, field.name)) for field in fields(value)]
     elif isinstance(value, tuple):
         parts = [(name, part) for part in value]
+    elif isinstance(value, frozendict):
+        parts = [(name, part) for part in value.values()]
     for label, part in parts:
         try:
             hash(part)

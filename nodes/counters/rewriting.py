@@ -20,6 +20,7 @@ from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.objects.class_layout import class_layout
 from roamcheck.nodes.snapshot import Digested
 from roamcheck.nodes.support.class_caches import class_cache
+from roamcheck.nodes.support.inspection import DICTS
 from roamcheck.nodes.values.identity import attributes
 
 from .number import Number
@@ -121,7 +122,7 @@ class Rewriter:
         kind: Any = type(value)
         layout = class_layout(kind)
         base = layout.base
-        is_mapping = issubclass(base, dict)
+        is_mapping = issubclass(base, DICTS)
         items = None
         if is_mapping:
             items = self.rewrite_all([*base.items(value)], is_ordered=False)
@@ -136,6 +137,8 @@ class Rewriter:
             return value
         if base in (tuple, frozenset):
             value = base.__new__(kind, base.__iter__(value) if items is None else items)
+        elif base is frozendict:
+            value = base.__new__(kind, base.items(value) if items is None else items)
         elif base is object:
             if not self.in_place or layout.is_frozen:
                 value = object.__new__(kind)

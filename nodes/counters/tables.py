@@ -18,7 +18,7 @@ from operator import eq
 from types import MappingProxyType
 from typing import Any
 
-from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
+from roamcheck.nodes.support.inspection import DICTS, is_a, is_dataclass_type
 from roamcheck.nodes.values.identity import attributes
 
 from .number import Number
@@ -26,7 +26,7 @@ from .rewriting import LEAVES, NOT_DATA, parts_of
 
 ITEMS: type = type({}.items())
 VALUES: type = type({}.values())
-TABLES: tuple[type, ...] = (dict, set, frozenset, type({}.keys()), ITEMS, MappingProxyType)
+TABLES: tuple[type, ...] = (*DICTS, set, frozenset, type({}.keys()), ITEMS, MappingProxyType)
 SEQUENCES = (tuple, list, deque)
 COLLECTIONS: tuple[Any, ...] = (*TABLES, *SEQUENCES, VALUES, str, bytes)
 
@@ -97,7 +97,7 @@ def compare_tables(first: Any, second: Any, seen: set[tuple[int, int]]) -> None:
         compare_own_keys(first)
         compare_own_keys(second)
         compare_keys(members(first) or (), members(second) or ())
-        if is_a(first, dict) and is_a(second, dict):
+        if is_a(first, DICTS) and is_a(second, DICTS):
             pairs = [(first.get(key), second.get(key)) for key in members(first) or ()]
     elif is_a(first, SEQUENCES) and is_a(second, SEQUENCES):
         pairs = [*zip(members(first) or (), members(second) or (), strict=False)]

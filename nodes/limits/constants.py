@@ -25,7 +25,7 @@ from roamcheck.nodes.analysis.syntax_trees import Function, callable_name, parse
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.reachability import defaults
 from roamcheck.nodes.guards.watches import read_cell
-from roamcheck.nodes.support.inspection import is_a, stored_attribute, tuple_fields
+from roamcheck.nodes.support.inspection import DICTS, is_a, stored_attribute, tuple_fields
 
 from .screening import is_users, scan_of, whole_number
 
@@ -187,7 +187,7 @@ class Constants:
     def items(
         self, owner: ast.AST, function: Function, key: object, default: list[Any]
     ) -> list[Any]:
-        tables = [each for each in self.values(owner, function) if type(each) is dict]
+        tables = [each for each in self.values(owner, function) if type(each) in DICTS]
         return [each[key] for each in tables if key in each] or (default if tables else [])
 
     def initial(self, name: str) -> list[Any]:

@@ -20,6 +20,7 @@ from typing import Any
 from roamcheck.nodes.analysis.origins import is_user_code, short_path
 from roamcheck.nodes.recording import Recorder, WatchedFunction
 from roamcheck.nodes.support.inspection import (
+    DICTS,
     contents_of,
     is_a,
     own_dict,
@@ -30,7 +31,7 @@ from roamcheck.nodes.support.inspection import (
 from .reading import Limit
 from .screening import LARGE
 
-CONTAINERS = (list, tuple, set, frozenset, dict, deque)
+CONTAINERS = (list, tuple, set, frozenset, *DICTS, deque)
 TEXTS = (str, bytes, bytearray)
 DEPTH = 3  # the levels of nesting to inspect, enough for a table of rows that each have a queue
 # Looking for an attribute searches the whole node. After this many failures, the attribute is
@@ -150,6 +151,8 @@ def attributes(value: Any) -> dict[str, Any]:
 
 
 def members(container: Any) -> Iterable[Any]:
+    if is_a(container, frozendict):
+        return frozendict.values(container)
     return dict.values(container) if is_a(container, dict) else contents_of(container)
 
 

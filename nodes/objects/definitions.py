@@ -13,7 +13,13 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import global_names, nested_code
 from roamcheck.nodes.analysis.origins import is_roamcheck, is_user_code
-from roamcheck.nodes.support.inspection import closure_of, contents_of, is_a, stored_attribute
+from roamcheck.nodes.support.inspection import (
+    DICTS,
+    closure_of,
+    contents_of,
+    is_a,
+    stored_attribute,
+)
 from roamcheck.nodes.values.identity import SCALARS, attributes, canonical_key
 
 Scope = Callable[[Any], bool]
@@ -77,9 +83,9 @@ def members(item: Any) -> Iterator[tuple[object, Any]]:
     """
     if is_a(item, tuple | list):
         yield from enumerate(contents_of(item))
-    elif is_a(item, dict | set | frozenset):
+    elif is_a(item, (*DICTS, set, frozenset)):
         parts = contents_of(item)
-        pairs = parts if is_a(item, dict) else [(key, None) for key in parts]
+        pairs = parts if is_a(item, DICTS) else [(key, None) for key in parts]
         labelled = [(canonical_key(key).decode(), key, value) for key, value in pairs]
         labelled.sort(key=lambda entry: entry[0])
         uses = Counter(label for label, _, _ in labelled)

@@ -27,6 +27,7 @@ from operator import attrgetter
 from struct import Struct, calcsize
 from typing import Any
 
+from roamcheck.nodes.support.inspection import DICTS
 from roamcheck.nodes.values.adapters import read_only_array
 
 from .adapters import FRAMES, Adapter, construct, constructor_adapter, is_sealed_iterator
@@ -227,7 +228,7 @@ def read_table_iterator(iterator: Any) -> Iterable[Any]:
 
     The items are None if the iterator can no longer be used.
     """
-    tables = [p for p in gc.get_referents(iterator) if isinstance(p, dict | set | frozenset)]
+    tables = [p for p in gc.get_referents(iterator) if isinstance(p, (*DICTS, set, frozenset))]
     try:
         # `__reduce__` returns (iter, (remaining items,)), without advancing the iterator.
         return *tables, tuple(iterator.__reduce__()[1][0])

@@ -116,8 +116,21 @@ class FormPrinter:
         self.remaining = MAX_OBJECTS  # how many more objects the current text may show
 
     def follow(self, term: Term) -> Term:
-        """Return the record to which a link refers, or any other term as it is."""
-        return self.form[term[1] + 1] if is_link(term) else term
+        """Return the record to which a link refers, or any other term as it is.
+
+        The record of a frozendict is returned in the style of a dict's.
+        """
+        term = self.form[term[1] + 1] if is_link(term) else term
+        return self.as_mapping(term) if is_record(term) and term[0] == NATIVE else term
+
+    def as_mapping(self, record: Record) -> Record:
+        """Return a MAPPING record for a frozendict without a repr of its own; else `record`."""
+        _, name, content, names, values = record
+        if self.references.resolve(name).__repr__ is frozendict.__repr__:
+            match content[1]:  # the arguments that pickle passes to `__new__`: the class and a dict
+                case (_, (_, table)) if is_link(table) and self.follow(table)[0] == MAPPING:
+                    return MAPPING, name, self.follow(table)[2], names, values
+        return record
 
     def walk(self, is_exhaustive: bool = False) -> Iterator[tuple[str, Term]]:
         """Yield each part of the form once, with its path, in breadth-first order.
@@ -301,7 +314,8 @@ class FormPrinter:
             arguments = fields.pop("args", (TUPLE, ()))
             content = arguments[1] if arguments[0] == TUPLE else (arguments,)
         # The content of a pickled value is (constructor, arguments, state, items, pairs).
-        if class_layout(kind).adapter.is_reduced and content[1:] and content[1][0] == TUPLE:
+        is_pickled = style != MAPPING and class_layout(kind).adapter.is_reduced
+        if is_pickled and content[1:] and content[1][0] == TUPLE:
             # Show the constructor's arguments, and whichever other pickled parts are not empty.
             others = [part for part in content[2:] if part not in (None, (TUPLE, ()))]
             content = (*content[1][1], *others)

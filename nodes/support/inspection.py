@@ -34,7 +34,8 @@ ROUTINES = (
     *(FunctionType, MethodType, BuiltinFunctionType, type(cache(len))),
     *(MethodDescriptorType, MethodWrapperType, WrapperDescriptorType),
 )
-CONTAINERS = (OrderedDict, dict, list, tuple, deque, set, frozenset)
+DICTS = (dict, frozendict)  # a frozendict is no subclass of dict
+CONTAINERS = (OrderedDict, *DICTS, list, tuple, deque, set, frozenset)
 MISSING = object()
 
 
@@ -110,7 +111,7 @@ def is_routine(value: object) -> bool:
 def contents_of(container: Any) -> list[Any]:
     """Return a built-in container's items (a dict's as pairs), ignoring a subclass's overrides."""
     base: Any = next(base for base in CONTAINERS if is_a(container, base))
-    return [*(base.items(container) if issubclass(base, dict) else base.__iter__(container))]
+    return [*(base.items(container) if issubclass(base, DICTS) else base.__iter__(container))]
 
 
 def class_member(kind: type, name: str) -> Any:

@@ -15,7 +15,7 @@ from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.support.class_caches import on_forget
-from roamcheck.nodes.support.inspection import is_a, is_dataclass_type
+from roamcheck.nodes.support.inspection import contents_of, is_a, is_dataclass_type
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .identity import (
@@ -197,12 +197,15 @@ def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False)
             return convert([convert_sets(part, target) for part in base.__iter__(value)])
         if kind is tuple or kind is list:
             return kind([convert_sets(part, target) for part in value])
-        if kind is dict:
-            return dict(convert_sets(item, target) for item in value.items())
+        if kind is dict or kind is frozendict:
+            return kind(convert_sets(item, target) for item in value.items())
     # What remains is copied attribute by attribute. Other built-in and standard types may hold
     # state elsewhere, so they are returned as they are.
+    copy: Any
     if is_a(value, tuple):
         copy = tuple.__new__(kind, [convert_sets(part, target) for part in tuple.__iter__(value)])
+    elif is_a(value, frozendict):
+        copy = frozendict.__new__(kind, [convert_sets(item, target) for item in contents_of(value)])
     elif kind.__new__ is object.__new__ and (is_dataclass_type(kind) or not is_standard(kind)):
         copy = object.__new__(kind)
     else:

@@ -13,7 +13,7 @@ from functools import cached_property
 from types import CodeType, FrameType, ModuleType
 from typing import Any
 
-from roamcheck.nodes.support.inspection import is_a, stored_attribute
+from roamcheck.nodes.support.inspection import DICTS, is_a, stored_attribute
 
 from .values import ABSENT, SEQUENCES, Path, is_container, key_label, parts
 
@@ -161,7 +161,7 @@ class Scope:
             case ast.Call(ast.Attribute(owner, "get"), [key, *default]):
                 holder, name = self.read(owner), self.read(key)[0]
                 value, path = self.item(holder, name)
-                if value is ABSENT and name is not ABSENT and is_a(holder[0], dict):
+                if value is ABSENT and name is not ABSENT and is_a(holder[0], DICTS):
                     value = self.read(default[0])[0] if default else None
                 return value, path
             case ast.Call(ast.Name("len"), [argument]):
@@ -183,8 +183,9 @@ class Scope:
 
     def item(self, owner: Value, key: Any) -> Value:
         holder, path = owner
-        if key is not ABSENT and is_a(holder, dict) and type(key).__hash__ is not None:
-            return self.located(dict.get(holder, key, ABSENT), path, key_label(key))
+        if key is not ABSENT and is_a(holder, DICTS) and type(key).__hash__ is not None:
+            base: Any = dict if is_a(holder, dict) else frozendict
+            return self.located(base.get(holder, key, ABSENT), path, key_label(key))
         if is_a(holder, SEQUENCES) and type(key) is int and -len(holder) <= key < len(holder):
             # An item's index may change, so fall back to the list's path.
             return holder[key], self.paths.get(id(holder[key]), path)

@@ -13,7 +13,7 @@ from roamcheck.checker.counterexamples.traces.reasons import value_text
 from roamcheck.checker.counterexamples.wording.line_watch import is_plain
 from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.snapshot import unpack
-from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine, tuple_fields
+from roamcheck.nodes.support.inspection import DICTS, contents_of, is_a, is_routine, tuple_fields
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 # The way from a node to one of its parts, as in (".leases", "['host3']", ".age").
@@ -40,7 +40,7 @@ def parts(value: Any) -> dict[str, Any]:
 
     A set gives an empty dict, since its members have no labels.
     """
-    if is_a(value, dict):
+    if is_a(value, DICTS):
         return {key_label(key): item for key, item in contents_of(value)}
     if is_a(value, tuple) and (names := tuple_fields(type(value))):
         return {f".{name}": part for name, part in zip(names, contents_of(value), strict=False)}
@@ -53,7 +53,7 @@ def parts(value: Any) -> dict[str, Any]:
 
 def is_container(value: object) -> bool:
     """Return whether a value is a collection of items. A named tuple is a record instead."""
-    return is_a(value, (dict, *SETS, *SEQUENCES)) and not tuple_fields(type(value))
+    return is_a(value, (*DICTS, *SETS, *SEQUENCES)) and not tuple_fields(type(value))
 
 
 def members(value: Any) -> list[Any]:
@@ -72,7 +72,7 @@ def paths_by_address(node: Any, root: Path = ()) -> dict[int, Path]:
     paths = {id(node): root}
     for path, value in queue:  # the queue grows during the loop
         for label, part in parts(value).items():
-            is_shared = type(part) in (*SCALARS, tuple, frozenset) or is_a(part, Enum)
+            is_shared = type(part) in (*SCALARS, tuple, frozenset, frozendict) or is_a(part, Enum)
             if not is_shared and id(part) not in paths:
                 paths[id(part)] = (*path, label)
                 queue.append(((*path, label), part))
@@ -81,11 +81,11 @@ def paths_by_address(node: Any, root: Path = ()) -> dict[int, Path]:
 
 def comparable(value: Any, depth: int = 0) -> Hashable:
     """Return a key that two copies of a value share, even if their class has no `__eq__`."""
-    if is_a(value, (*SCALARS, bytearray, Enum)):
+    if is_a(value, (*SCALARS, bytearray, Enum, sentinel)):
         return repr(value)  # which tells 1 from True, and makes NaN equal itself
     if value is ABSENT or depth > MAX_DEPTH or not is_data(value):
         return value is ABSENT
-    if is_a(value, (dict, *SETS)):
+    if is_a(value, (*DICTS, *SETS)):
         return frozenset(comparable(each, depth + 1) for each in contents_of(value))
     inner = tuple(comparable(each, depth + 1) for each in members(value))
     # A value such as a `Decimal` has no parts that Python code can see.

@@ -316,7 +316,7 @@ def itf_value(value: Any, presenter: Presenter) -> Any:
         return itf_node(value, presenter)
     if isinstance(value, Packet):
         return itf_value(data, presenter) if is_plain_data(data := value.unpack()) else str(value)
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return {"#map": [itf_value(entry, presenter) for entry in value.items()]}
     if isinstance(value, frozenset | set):
         return {"#set": [itf_value(item, presenter) for item in sorted(value, key=repr)]}
@@ -415,7 +415,7 @@ def is_plain_data(value: Any, ancestors: tuple[int, ...] = ()) -> bool:
 
     `ancestors` holds the addresses of the enclosing values; meeting one again is a cycle.
     """
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         parts = [*value, *value.values()]
     elif isinstance(value, tuple | list | deque | set | frozenset):
         parts = [*value]

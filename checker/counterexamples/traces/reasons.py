@@ -196,7 +196,7 @@ def value_text(
     kind: Any = type(value)
     if has_own_repr(kind) and is_user_code(kind):
         return readable_repr(value)
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return f"{{{listed(f'{text(key)}: {text(item)}' for key, item in value.items())}}}"
     if isinstance(value, set | frozenset):
         return f"{{{listed(iter(sorted(map(text, value))))}}}" if value else "set()"

@@ -150,7 +150,7 @@ class LineWatch:
 
     def parts(self, value: Any) -> dict[str, Any] | None:
         """Return a value's items or attributes by label; None if it is watched as a whole."""
-        if is_a(value, dict):
+        if is_a(value, dict | frozendict):
             parts: dict[str, Any] = {}
             for key, item in contents_of(value):
                 if is_plain(key):
@@ -211,7 +211,7 @@ def is_plain(key: object) -> bool:
 
 
 def is_container(value: object) -> bool:
-    return is_a(value, dict | list | tuple | set | frozenset | deque | bytearray)
+    return is_a(value, dict | frozendict | list | tuple | set | frozenset | deque | bytearray)
 
 
 def labelled_attributes(value: object) -> dict[str, Any]:

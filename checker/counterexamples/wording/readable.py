@@ -32,7 +32,12 @@ from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.objects.text import FormPrinter, is_link, is_record
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.snapshot import Digested, Snapshot, node_class
-from roamcheck.nodes.support.inspection import is_a, is_dataclass_type, stored_attribute
+from roamcheck.nodes.support.inspection import (
+    contents_of,
+    is_a,
+    is_dataclass_type,
+    stored_attribute,
+)
 from roamcheck.nodes.values.identity import SCALARS
 
 from .paths import prefixes
@@ -220,6 +225,9 @@ def readable_repr(value: Any) -> str:
         return f"{kind.__name__}.{value.name}" if value.name else f"{kind.__name__}({value.value})"
     if is_a(value, frozenset) and value:
         return f"frozenset({{{', '.join(sorted(map(readable_repr, value)))}}})"
+    if is_a(value, frozendict) and value:
+        items = (f"{readable_repr(k)}: {readable_repr(v)}" for k, v in contents_of(value))
+        return f"{kind.__name__}({{{', '.join(items)}}})"
     if is_a(value, tuple) and not hasattr(kind, "_fields"):
         return f"({', '.join(map(readable_repr, value))}{',' * (len(value) == 1)})"
     if (names := field_names(value)) is not None:

@@ -116,21 +116,8 @@ class FormPrinter:
         self.remaining = MAX_OBJECTS  # how many more objects the current text may show
 
     def follow(self, term: Term) -> Term:
-        """Return the record to which a link refers, or any other term as it is.
-
-        The record of a frozendict is returned in the style of a dict's.
-        """
-        term = self.form[term[1] + 1] if is_link(term) else term
-        return self.as_mapping(term) if is_record(term) and term[0] == NATIVE else term
-
-    def as_mapping(self, record: Record) -> Record:
-        """Return a MAPPING record for a frozendict without a repr of its own; else `record`."""
-        _, name, content, names, values = record
-        if self.references.resolve(name).__repr__ is frozendict.__repr__:
-            match content[1]:  # the arguments that pickle passes to `__new__`: the class and a dict
-                case (_, (_, table)) if is_link(table) and self.follow(table)[0] == MAPPING:
-                    return MAPPING, name, self.follow(table)[2], names, values
-        return record
+        """Return the record to which a link refers, or any other term as it is."""
+        return self.form[term[1] + 1] if is_link(term) else term
 
     def walk(self, is_exhaustive: bool = False) -> Iterator[tuple[str, Term]]:
         """Yield each part of the form once, with its path, in breadth-first order.

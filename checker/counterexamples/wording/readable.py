@@ -137,6 +137,20 @@ class ReadablePrinter(FormPrinter):
             return self.nested_text(self.follow(term))
         return super().text(term)
 
+    def follow(self, term: Term) -> Term:
+        """Return a link's record as the base class does, but a frozendict's in a dict's style.
+
+        `FormPrinter` shows the pickled parts instead, by which stored traces name their steps.
+        """
+        term = super().follow(term)
+        if is_record(term) and term[0] != MAPPING:
+            _, name, content, names, values = term
+            if self.kind(term).__repr__ is frozendict.__repr__ and content:
+                match content[1]:  # the arguments of `__new__`: the class and a temporary dict
+                    case (_, (_, table)) if is_link(table) and self.follow(table)[0] == MAPPING:
+                        return MAPPING, name, self.follow(table)[2], names, values
+        return term
+
     def kind(self, record: Record) -> Any:
         return self.references.resolve(record[1])
 

@@ -99,6 +99,7 @@ UNCERTAIN = [
     lambda n, m: str(Id(n)),
     lambda n, m: n in range(500, 502),
     lambda n, m: n in {1000},
+    lambda n, m: n in frozendict({1000: 1}),
     lambda n, m: n in {1000.0},
     lambda n, m: n + 1 in {m},
     lambda n, m: n in set(map(ord, "xy")),

@@ -19,6 +19,7 @@ from typing import NamedTuple
 from roamcheck import Inject, Network, Node
 SIZE, BITS = 20, 8
 TABLE = {{"size": 21}}
+FROZEN = frozendict(size=31)
 SPACE = SimpleNamespace(size=22)
 @dataclass(frozen=True, slots=True)
 class Settings:
@@ -60,6 +61,9 @@ SIZES = [
     ("self.log = deque([], given)", "", 28),
     ("self.size = options.width", "assert len(self.log) < self.size", 29),
     ("self.settings = Settings(30)", "del self.log[self.settings.depth :]", 30),
+    ("", "self.log = self.log[-FROZEN['size'] :]", 31),
+    ("", "if len([*each for each in self.log]) > 32: pass", 32),
+    ("", "self.counts = {**each for each in [{1: 2}]}; del self.log[33:]", 33),
 ]
 LIMITS = [
     *((setup, step, [(value, "log")]) for setup, step, value in SIZES),

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from inspect import signature
 from typing import Any
 
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.support.inspection import signature_of
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 # `NextHop` and `Rank` functions take a node, and optionally the name of a destination.
@@ -81,7 +81,7 @@ def acyclic(next_hop: NextHop, rank: Rank | None = None) -> Callable[[Any], bool
 
 def accepts(function: Any, arguments: int) -> bool:
     try:
-        signature(function).bind(*[None] * arguments)
+        signature_of(function).bind(*[None] * arguments)
     except ValueError:  # some built-ins have no signature
         pass
     except TypeError:

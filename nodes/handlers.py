@@ -6,13 +6,14 @@ The functions here test whether a method fits a handler's signature, and build t
 from __future__ import annotations
 
 from functools import partial
-from inspect import getattr_static, signature
+from inspect import getattr_static
 from types import FunctionType
 from typing import Any, Final
 
 from .errors import HandlerError, ModelError, RebuildModel, RoamcheckError
 from .outcomes import HandlerCall
 from .runtime import RUNTIME_PACKAGES
+from .support.inspection import signature_of
 from .warning_codes import Code, CodedWarning
 
 PARAMETERS: Final = {  # each handler's parameters, after self
@@ -86,7 +87,7 @@ def fits_handler(function: Any, event: str, is_bound: bool = False) -> bool:
     try:
         handler = HandlerCall("", event, arguments).bind(function)
         # A decorator may supply or consume arguments, so the outermost signature decides.
-        signature(handler, follow_wrapped=False).bind(*arguments)
+        signature_of(handler, follow_wrapped=False).bind(*arguments)
     except TypeError, ValueError:  # ValueError: a built-in without a signature
         return False
     return True
@@ -122,7 +123,7 @@ def handler_error(
     ):
         return error
     try:
-        signature(handler).bind(*arguments)
+        signature_of(handler).bind(*arguments)
     except TypeError:
         return ModelError(f"{where}: wrong signature; expected {handler_header(name)}")
     return HandlerError(where, error)

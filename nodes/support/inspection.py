@@ -9,10 +9,12 @@ So the checker uses the functions here, which read only what an object stores.
 
 from __future__ import annotations
 
+from annotationlib import Format
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
+from inspect import Signature, signature
 from threading import local
 from types import (
     BuiltinFunctionType,
@@ -82,6 +84,11 @@ def unwrapped(function: object) -> Any:
         seen.add(id(function))
         function = stored_attribute(function, "__wrapped__", function)
     return function
+
+
+def signature_of(function: Callable[..., Any], follow_wrapped: bool = True) -> Signature:
+    """Like `inspect.signature`, but an annotation may use a name that only a type checker knows."""
+    return signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
 
 
 def closure_of(function: FunctionType) -> dict[str, Any]:
@@ -155,8 +162,8 @@ def hidden_dict(value: object) -> dict[str, Any]:
 def dict_getter() -> Any:
     import ctypes  # slow to import, and few models need it
 
-    signature = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
-    return signature(("PyObject_GenericGetDict", ctypes.pythonapi))
+    prototype = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
+    return prototype(("PyObject_GenericGetDict", ctypes.pythonapi))
 
 
 def is_module(value: object) -> TypeGuard[ModuleType]:

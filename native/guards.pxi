@@ -179,71 +179,6 @@ cdef bint has_recorded_globals(namespace, tuple recorded, unset) except -1:
 
 
 cdef extern from "Python.h":
-    void set_c_tracer "PyEval_SetTrace"(ProfileFunction, PyObject*)
-    int line_of_frame "PyFrame_GetLineNumber"(ProfiledFrame*)
-    enum:
-        EVENT_LINE "PyTrace_LINE"
-
-cdef extern from *:
-    """
-    /* Later versions record lines with sys.monitoring, so they need not have this field. */
-    #if PY_VERSION_HEX < 0x030C0000
-    #define GUARDS_IS_TRACER(function) (PyThreadState_Get()->c_tracefunc == (function))
-    #else
-    #define GUARDS_IS_TRACER(function) 0
-    #endif
-    """
-    bint is_c_tracer "GUARDS_IS_TRACER"(ProfileFunction)
-
-
-@cython.final
-cdef class LineTracer:
-    """The trace function of nodes/recording.py on Python 3.11, without a Python call per event.
-
-    `watches` has a `LineWatch` by the address of its code.
-    """
-
-    cdef dict watches
-    cdef size_t unwatched  # the address of the latest code without one; none is ever added
-
-    def __init__(self, dict watches not None):
-        self.watches = watches
-
-    def __call__(self, frame, event, argument):
-        """Record nothing, if other code has saved the tracer and put it back with `settrace`."""
-
-    def install(self):
-        set_c_tracer(<ProfileFunction>record_line, <PyObject*>self)
-
-    def is_recording(self):
-        """Return whether the installed tracer still gets its events directly."""
-        return is_c_tracer(<ProfileFunction>record_line)
-
-
-cdef int record_line(
-    PyObject* installed, ProfiledFrame* frame, int event, PyObject* argument
-) except -1:
-    if event != EVENT_LINE:
-        return 0
-    cdef LineTracer tracer = <LineTracer>installed
-    code = code_of_frame(frame)
-    if <size_t><PyObject*>code == tracer.unwatched:
-        return 0
-    try:
-        watch = tracer.watches.get(<size_t><PyObject*>code)
-        if watch is None:
-            tracer.unwatched = <size_t><PyObject*>code
-        else:
-            line = line_of_frame(frame)
-            if line in watch.groups:
-                watch.hit(line)
-    except BaseException:
-        set_c_tracer(NULL, NULL)  # as the interpreter does when a Python tracer raises
-        raise
-    return 0
-
-
-cdef extern from "Python.h":
     ctypedef struct TracedThread "PyThreadState"
     TracedThread* traced_thread "PyThreadState_Get"()
     void suspend_tracing "PyThreadState_EnterTracing"(TracedThread*)
@@ -251,7 +186,7 @@ cdef extern from "Python.h":
 
 
 def untraced(function, *arguments):
-    """As in nodes/recording.py. This also suspends the line tracer, and replaces neither."""
+    """As in nodes/recording.py. This also suspends any tracer, and replaces neither hook."""
     suspend_tracing(traced_thread())
     try:
         return function(*arguments)

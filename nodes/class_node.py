@@ -28,7 +28,6 @@ from .errors import ModelError
 from .handlers import HANDLERS, MAY_BRANCH, QUERIES, fits_handler, has_method, stored_handler
 from .learned import Caveats
 from .outcomes import LATER, HandlerCall, take_bounded
-from .recording import traced
 from .runtime import PLAIN_RUNTIME, Runtime
 from .sends import IN_RANGE, Close, Note, Open, ResetTimer, Send, connection_error
 from .snapshot import Packet
@@ -394,7 +393,7 @@ def with_effects[T](effects: Effects, event: str, function: Callable[..., T], *a
     effects.event = event
     outer, CURRENT.value = CURRENT.value, effects
     try:
-        return traced(function, *arguments)
+        return function(*arguments)
     finally:
         CURRENT.value = outer
         if effects.refusal is not None:

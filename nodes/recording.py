@@ -4,9 +4,7 @@ A `Recorder` is active only while the search calls a node's handler. Properties,
 reruns outside the search are not recorded. Handler results are cached, but no line is missed: the
 first call on each input is recorded, and the recorder survives a rebuild of the model.
 
-For speed, a line is watched only until it has run once. From Python 3.12, `sys.monitoring` does
-that. Python 3.11 has only `sys.settrace`, which slows down all code. So `traced` enables it just
-for the handler's call, and only while some line has yet to run.
+For speed, a line is watched through `sys.monitoring`, and only until it has run once.
 """
 
 from __future__ import annotations
@@ -15,10 +13,9 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from math import inf
-from opcode import opmap
-from types import CodeType, FrameType, FunctionType
-from typing import TYPE_CHECKING, Any, Protocol
+from sys import monitoring
+from types import CodeType, FunctionType
+from typing import Any, Protocol
 from weakref import WeakSet
 
 from roamcheck import native
@@ -27,13 +24,9 @@ from .support.per_thread import PerThread
 
 if native.is_built():
     from roamcheck.native import extension
-if TYPE_CHECKING:
-    from _typeshed import TraceFunction
 
-MONITORING: Any = getattr(sys, "monitoring", None)
 # The tool IDs of `sys.monitoring` that are not reserved for debuggers, coverage and the like.
 UNRESERVED_TOOLS = (3, 4)
-BACKWARD_JUMPS = frozenset(opcode for name, opcode in opmap.items() if "BACKWARD" in name)
 # Why a message from one node to another did not arrive as usual.
 LINK_DOWN = "link down"
 RECEIVER_DOWN = "receiver down"
@@ -70,36 +63,11 @@ class LineWatch:
         self.code = function.code
         self.key = function.key
         self.groups = {line: group for group in function.line_groups() for line in group}
-        groups = self.groups
-        self.has_loop = not BACKWARD_JUMPS.isdisjoint(self.code.co_code[::2])
-        self.horizon = self.last_useful_line()
-
-        def trace(frame: FrameType, event: str, _: object) -> TraceFunction | None:
-            if event == "return":
-                frame.f_trace = None  # keep the tracer out of a generator that is saved in a state
-                return None
-            line = frame.f_lineno or 0
-            if line in groups and event == "line":
-                self.hit(line)
-            elif line > self.horizon:
-                frame.f_trace = None
-                return None
-            return trace
-
-        self.trace: TraceFunction = trace
-
-    def last_useful_line(self) -> float:
-        """Return the last line that has yet to run. Tracing a call can stop after that line.
-
-        Return `inf` if the function has a loop, which may jump back.
-        """
-        return inf if self.has_loop else max(self.groups, default=0)
 
     def hit(self, line: int) -> None:
         for each in self.groups.get(line, ()):
             self.recorder.lines.add((self.key, each))
             self.groups.pop(each, None)
-        self.horizon = self.last_useful_line()
         if not self.groups:
             self.recorder.watches.pop(id(self.code), None)
 
@@ -110,7 +78,7 @@ class Recorder:
     def __init__(self, functions: Iterable[WatchedFunction]) -> None:
         self.lines: set[tuple[str, int]] = set()  # (function key, line) of each executed line
         self.disturbed: set[tuple[str, str, str]] = set()  # (cause, sender, receiver) of messages
-        self.has_gaps = False  # whether lines may have run unobserved
+        self.has_gaps = monitoring_tool() is None  # whether lines may have run unobserved
         # Called with each new node state, if the nodes' code has a limit such as a window size.
         self.observe_node: Callable[[object], None] | None = None
         watches = (LineWatch(self, function) for function in functions)
@@ -118,47 +86,38 @@ class Recorder:
         # value.
         self.watches = {id(watch.code): watch for watch in watches if watch.groups}
         self.monitored: list[CodeType] = []
-        self.uses_settrace = monitoring_tool() is None
-        find_watch = self.watches.get
-
-        def trace_call(frame: FrameType, event: str, _: object) -> TraceFunction | None:
-            watch = find_watch(id(frame.f_code))
-            return None if watch is None else watch.trace
-
-        self.trace_call = trace_call
-        self.native_tracer = None
-        if native.is_built() and MONITORING is None:
-            self.native_tracer = extension.LineTracer(self.watches)
 
     def start_monitoring(self) -> None:
         """Enable line events for the watched code, even where an earlier recorder disabled them."""
+        if (tool := monitoring_tool()) is None:
+            return
         MONITORED.add(self)
         self.monitored = [watch.code for watch in self.watches.values()]
         for code in self.monitored:
-            MONITORING.set_local_events(monitoring_tool(), code, 0)
-            MONITORING.set_local_events(monitoring_tool(), code, MONITORING.events.LINE)
+            monitoring.set_local_events(tool, code, 0)
+            monitoring.set_local_events(tool, code, monitoring.events.LINE)
 
     def stop_monitoring(self) -> None:
         """Disable this recorder's line events, until the next call of `recorded`."""
         MONITORED.discard(self)
-        while self.monitored:
+        while self.monitored and (tool := monitoring_tool()) is not None:
             code = self.monitored.pop()
             if not any(id(code) in other.watches for other in MONITORED):
-                MONITORING.set_local_events(monitoring_tool(), code, 0)
+                monitoring.set_local_events(tool, code, 0)
 
 
 ACTIVE = PerThread[Recorder]()
-# The recorders that use `sys.monitoring`. Checks in threads, or nested checks, each have one.
+# The recorders whose events are enabled. Checks in threads, or nested checks, each have one.
 MONITORED: WeakSet[Recorder] = WeakSet()
 
 
 def claim_tool(name: str, **callbacks: Callable[..., object]) -> int | None:
     """Register the callbacks under a free tool ID of `sys.monitoring`. Return the ID or None."""
-    for tool in UNRESERVED_TOOLS if MONITORING else ():
-        if MONITORING.get_tool(tool) is None:
-            MONITORING.use_tool_id(tool, name)
+    for tool in UNRESERVED_TOOLS:
+        if monitoring.get_tool(tool) is None:
+            monitoring.use_tool_id(tool, name)
             for event, callback in callbacks.items():
-                MONITORING.register_callback(tool, getattr(MONITORING.events, event), callback)
+                monitoring.register_callback(tool, getattr(monitoring.events, event), callback)
             return tool
     return None
 
@@ -173,12 +132,13 @@ def on_line(code: CodeType, line: int) -> object:
     if (recorder := ACTIVE.value) is not None and (watch := recorder.watches.get(id(code))):
         watch.hit(line)
     watches = (each.watches.get(id(code)) for each in [*MONITORED])
-    return None if any(watch and line in watch.groups for watch in watches) else MONITORING.DISABLE
+    is_watched = any(watch and line in watch.groups for watch in watches)
+    return None if is_watched else monitoring.DISABLE
 
 
 def recorded[T](recorder: Recorder | None, function: Callable[..., T], *args: Any) -> T:
     """Call a function, and let `recorder` record the handlers that it runs."""
-    if recorder and recorder.watches and not (recorder.uses_settrace or recorder.monitored):
+    if recorder and recorder.watches and not recorder.monitored:
         recorder.start_monitoring()
     outer = ACTIVE.value
     ACTIVE.value = recorder
@@ -188,37 +148,12 @@ def recorded[T](recorder: Recorder | None, function: Callable[..., T], *args: An
         ACTIVE.value = outer
 
 
-def traced[T](function: Callable[..., T], *args: Any) -> T:
-    """Call a function that runs a handler, under `sys.settrace` if monitoring is unavailable."""
-    recorder = ACTIVE.value
-    if recorder is None or not (recorder.uses_settrace and recorder.watches):
-        return function(*args)
-    native_tracer = recorder.native_tracer
-    tracer = native_tracer or recorder.trace_call
-    # Python allows only one trace function, so leave that of a debugger or coverage.py in place.
-    if (previous := sys.gettrace()) is not None:
-        recorder.has_gaps |= previous is not tracer
-        return function(*args)
-    if native_tracer is None:
-        sys.settrace(tracer)
-    else:
-        native_tracer.install()
-    try:
-        return function(*args)
-    finally:
-        if sys.gettrace() is tracer:
-            recorder.has_gaps |= native_tracer is not None and not native_tracer.is_recording()
-            sys.settrace(None)
-        else:  # a breakpoint has replaced our tracer, or a stack overflow has removed it
-            recorder.has_gaps = True
-
-
 @contextmanager
 def tracer_restored() -> Iterator[None]:
     """Remove roamcheck's trace function if it is still installed when the block ends.
 
-    An interrupt or a timeout can arrive even in the `finally` clause of `traced`, and leave the
-    tracer installed. Later checks would mistake it for a debugger's, and report no unreached lines.
+    An interrupt or a timeout can arrive even in the `finally` clause that removes a tracer. The
+    tracer would then keep running in the host's code.
     """
     previous = sys.gettrace()
     try:

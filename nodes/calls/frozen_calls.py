@@ -22,7 +22,6 @@ from roamcheck.nodes.guards.mutation_guard import MutationGuard
 from roamcheck.nodes.handlers import MAY_ORDER, handler_error
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.outcomes import HandlerCall, Outcome, take_bounded
-from roamcheck.nodes.recording import traced
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.snapshot import Digested, unpack
 from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
@@ -278,9 +277,9 @@ def call_handler(
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
     try:
         if built is None:
-            return parse_outcomes(traced(handler, *arguments), node, where)
+            return parse_outcomes(handler(*arguments), node, where)
         # A generator runs only while its outcomes are parsed.
-        return built.run(lambda: parse_outcomes(traced(handler, *arguments), node, where))
+        return built.run(lambda: parse_outcomes(handler(*arguments), node, where))
     except BaseException as error:
         pass_interruption(error)
         raise handler_error(where, handler, arguments, error) from error
@@ -293,12 +292,12 @@ def frozen_timers(node: Any) -> Any:
     timers = None
     if guards is None or guards.add_input(encoding):
         guard = MutationGuard(node, ())
-        timers = traced(listed_timers, node)
+        timers = listed_timers(node)
         guard.verify(f"{type(node).__name__}.timers()")
     if SET in encoding:  # call it on a view, in every order
         where = f"{type(node).__name__}.timers()"
-        return traced(single_result, where, partial(listed_timers, node_view(node)), timers_key)
-    return traced(listed_timers, node) if timers is None else timers
+        return single_result(where, partial(listed_timers, node_view(node)), timers_key)
+    return listed_timers(node) if timers is None else timers
 
 
 def listed_timers(node: Any) -> Any:
@@ -330,7 +329,7 @@ def frozen_actions(node: Any) -> tuple[Any, ...]:
             raise ModelError(f"{where} must return a list, got {actions!r}")
         return distinct(sorted(take_bounded(actions, where, "actions"), key=canonical))
 
-    actions: tuple[Any, ...] = traced(call_order_free, where, listed, node, identity)
+    actions: tuple[Any, ...] = call_order_free(where, listed, node, identity)
     guard.verify(where)
     require_hashable(actions, where)
     return actions

@@ -22,7 +22,7 @@ from types import MethodWrapperType as SlotMethod
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
-from roamcheck.nodes.analysis.operands import CALL, Operands, operands_in
+from roamcheck.nodes.analysis.operands import Operands, operands_in
 from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.counting import COUNTING
 from roamcheck.nodes.guards.reachability import Scan
@@ -50,11 +50,10 @@ KEY_METHODS |= {"move_to_end", "__contains__", "__getitem__", "__setitem__", "__
 # Methods that put all keys into one set or dict, where `compare_own_keys` finds them later.
 MERGING_METHODS = {"update", "union"}
 BOUND = (BuiltinFunctionType, MethodType, SlotMethod)
-CALLS = {CALL, "CALL_KW", "CALL_FUNCTION_EX"}
-SUBSCRIPTS = {"BINARY_SUBSCR", "STORE_SUBSCR", "DELETE_SUBSCR"}
+CALLS = {"CALL", "CALL_KW", "CALL_FUNCTION_EX"}
+SUBSCRIPTS = {"STORE_SUBSCR", "DELETE_SUBSCR"}
 BINARY = {*SUBSCRIPTS, "IS_OP", "CONTAINS_OP", "COMPARE_OP", "BINARY_OP", "MATCH_KEYS"}
-READS = {"GET_ITER", "GET_YIELD_FROM_ITER", "GET_LEN", "LIST_EXTEND"}
-READS |= {"UNPACK_SEQUENCE", "UNPACK_EX"}
+READS = {"GET_ITER", "GET_LEN", "LIST_EXTEND", "UNPACK_SEQUENCE", "UNPACK_EX"}
 UNWATCHED = "could not be watched, as under a debugger"
 TABLE_USES = CALLS | BINARY | READS
 
@@ -102,7 +101,6 @@ class OperandWatch:
     def run[T](self, function: Callable[..., T], *arguments: Any) -> T:
         previous = sys.gettrace()
         tracer = self.trace_call
-        sys._getframe().f_trace_opcodes = True  # or else Python 3.12 reports no instructions
         sys.settrace(tracer)
         try:
             return function(*arguments)
@@ -236,7 +234,7 @@ def operand_tracer(
             if site := sites.get(last := frame.f_lasti):
                 observe(site.instruction, site.read(frame, operand_count(site.instruction)))
         elif event == "return":
-            is_return = opname[code.co_code[frame.f_lasti]] in ("RETURN_VALUE", "RETURN_CONST")
+            is_return = opname[code.co_code[frame.f_lasti]] == "RETURN_VALUE"
             if is_return and last != frame.f_lasti and (ledger := COUNTING.value) is not None:
                 ledger.refuse(UNWATCHED)
             last = None
@@ -248,8 +246,7 @@ def operand_tracer(
 def attach(frame: FrameType, tracer: Any) -> Any:
     frame.f_trace = tracer
     frame.f_trace_lines = False
-    # Toggle the flag: newer Pythons forget the request for opcode events once a profile hook is
-    # set.
+    # Toggle the flag: Python forgets the request for opcode events once a profile hook is set.
     frame.f_trace_opcodes = False
     frame.f_trace_opcodes = True
     return tracer
@@ -261,7 +258,7 @@ def sites_in(code: CodeType, wanted: frozenset[str]) -> dict[int, Operands]:
 
 
 def operand_count(op: Instruction) -> int:
-    if op.opname == CALL:
+    if op.opname == "CALL":
         return (op.arg or 0) + 2  # with the function, and `self` or NULL
     if op.opname in CALLS:
         return 1 - stack_effect(op.opcode, op.arg)

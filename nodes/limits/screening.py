@@ -59,7 +59,7 @@ def whole_number(value: Any) -> int | None:
 
 
 def is_large(value: object) -> bool:
-    if type(value) is slice:  # from Python 3.14, `[:9]` is one constant
+    if type(value) is slice:  # `[:9]` is one constant
         return is_large(value.start) or is_large(value.stop)
     if is_a(value, Enum):
         value = stored_attribute(value, "_value_")
@@ -76,14 +76,14 @@ def may_have_limits(nodes: Sequence[Any]) -> bool:
     values = chain(
         *(code.co_consts for code in codes),
         (value for function in functions for _, value in defaults(function)),
-        # From Python 3.13, a class has its line number among its attributes.
+        # A class has its line number among its attributes.
         (v for kind in classes for name, v in vars(kind).items() if name != "__firstlineno__"),
         *(watch.recorded for watch in scan.watches if not is_a(watch.target, type)),
         *(contents_of(each) for each in scan.visited.values() if is_a(each, tuple)),
     )
     if any(map(is_large, values)) or any(PACKERS.intersection(c.co_names) for c in codes):
         return True
-    # From Python 3.14, a small number is no constant, but the argument of an instruction.
-    small = opmap.get("LOAD_SMALL_INT")
+    # A small number is no constant, but the argument of an instruction.
+    small = opmap["LOAD_SMALL_INT"]
     pairs = (pair for c in codes for pair in zip(c.co_code[::2], c.co_code[1::2], strict=True))
-    return small is not None and any(op == small and n >= LEAST_LIMIT for op, n in pairs)
+    return any(op == small and n >= LEAST_LIMIT for op, n in pairs)

@@ -9,13 +9,11 @@ or `__init__` may leave state out or have side effects.
 
 from __future__ import annotations
 
-import sys
 import types
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import chain
-from types import FrameType
 from typing import Any
 
 from roamcheck.nodes.support.records import record
@@ -95,24 +93,6 @@ def constructor_adapter(base: type, read: Callable[[Any], Iterable[Any]]) -> Ada
     return Adapter(NATIVE, read, partial(construct, base))
 
 
-def frame_variables(frame: FrameType) -> dict[str, Any]:
-    """Return the variables of a suspended frame, and leave no copy of them behind.
-
-    Before Python 3.13, the frame keeps the dict that `f_locals` returns. If the frame runs on, the
-    old values in that dict would delay their finalizers.
-    """
-    kept = frame.f_locals
-    variables = dict(kept)
-    # Clear the dict only if it has just three references: the frame's, `kept` and the argument of
-    # `getrefcount`. More would mean that the code has kept the result of `locals()`.
-    if type(kept) is dict and sys.getrefcount(kept) <= 3:
-        from .interpreter import mark_variables_unread  # few models have frames
-
-        mark_variables_unread(frame)
-        kept.clear()
-    return variables
-
-
 def read_function(function: types.FunctionType) -> Iterable[Any]:
     """Return a function's names, defaults and closure cells. The caller prepends its code."""
     names = function.__name__, function.__qualname__
@@ -157,5 +137,5 @@ ADAPTERS: dict[type, Adapter] = {
 
 
 def is_sealed_iterator(kind: type) -> bool:
-    """Return whether a class is one of those in `itertools` that cannot be pickled."""
-    return kind.__module__ == "itertools" and "__reduce__" not in vars(kind)
+    """Return whether a class is one of the iterators of `itertools`, which cannot be pickled."""
+    return kind.__module__ == "itertools"

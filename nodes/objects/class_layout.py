@@ -6,7 +6,6 @@ does for a list: sharing one list differs from having two equal lists.
 
 from __future__ import annotations
 
-import builtins
 import sys
 import types
 from enum import Enum
@@ -32,11 +31,10 @@ TWIN_OF = "_twin_of"  # if a check has subclassed a class, this attribute names 
 # Instances of these types count as code, and a state refers to them by name. Closures and bound
 # methods are the exception: they are data.
 PROGRAM_TYPES: tuple[Any, ...] = (
-    *(type, Enum, Symbolic, Logger, TypeVar, NewType, _lru_cache_wrapper),
+    *(type, Enum, Symbolic, Logger, TypeVar, NewType, sentinel, _lru_cache_wrapper),
     *(types.ModuleType, types.FunctionType, types.BuiltinFunctionType),
     *(types.MethodDescriptorType, types.WrapperDescriptorType, types.MemberDescriptorType),
     *(types.GetSetDescriptorType, types.EllipsisType, types.NotImplementedType),
-    *filter(None, [vars(builtins).get("sentinel")]),  # new in Python 3.15
 )
 # Immutable values whose attributes include lazily filled caches; pickling omits those.
 PYTHON_VALUE_MODULES = ("fractions", "ipaddress", "pathlib", "typing")

@@ -2,10 +2,10 @@
 
 The checker needs these positions to tell states apart.
 
-From Python 3.15, a loop over a sequence has no iterator object. Its index is a tagged integer on
-the frame's stack, which the garbage collector does not list. Without the index, two rounds of a
-loop over equal items would look like one state. From 3.14, the iterators of `itertools` cannot be
-pickled, which hides their counters too.
+A loop over a sequence has no iterator object. Its index is a tagged integer on the frame's stack,
+which the garbage collector does not list. Without the index, two rounds of a loop over equal items
+would look like one state. The iterators of `itertools` cannot be pickled, which hides their
+counters too.
 
 Memory is only read, and only within the object. The assumed layout of a frame is first tested on
 known generators. If that test fails, states with generators are rejected.
@@ -18,7 +18,6 @@ import itertools
 from collections.abc import Iterator
 from functools import cache
 from struct import calcsize, unpack_from
-from types import FrameType
 from typing import Any
 
 from roamcheck.nodes.support.inspection import is_a
@@ -44,23 +43,6 @@ def read_bytes(value: object, size: int) -> bytes:
 def read_words(value: object, size: int) -> list[int]:
     """Return the first `size` bytes of an object, as machine words."""
     return memoryview(read_bytes(value, size - size % WORD)).cast("P").tolist()
-
-
-@cache
-def variables_writer() -> Any:
-    import ctypes
-
-    signature = ctypes.PYFUNCTYPE(None, ctypes.py_object, ctypes.c_int)
-    return signature(("PyFrame_LocalsToFast", ctypes.pythonapi))
-
-
-def mark_variables_unread(frame: FrameType) -> None:
-    """Clear the flag that reading `frame.f_locals` has just set, before Python 3.13.
-
-    With the flag set, the next event of a profile hook copies the variables again, which would keep
-    objects alive for longer. Writing the same values back to the frame clears the flag.
-    """
-    variables_writer()(frame, 0)
 
 
 def stack_integers(generator: Any) -> list[int]:
@@ -106,20 +88,15 @@ def counts_rounds(generator: Any) -> bool:
 
 
 @cache
-def hides_loop_indices() -> bool:
-    """Return whether this Python runs some loops without an iterator object.
-
-    Raises UnsupportedState if the indices of those loops cannot be read.
-    """
-    hidden = [generator for generator in sample_loops() if not has_iterator(generator)]
-    if not all(map(counts_rounds, hidden)):
-        raise UnsupportedState(HIDDEN_LOOPS)
-    return bool(hidden)
+def can_read_loops() -> bool:
+    return all(has_iterator(generator) or counts_rounds(generator) for generator in sample_loops())
 
 
 def loop_indices(generator: Any) -> list[int]:
     """Return the positions of an unfinished generator's loops that have no iterator object."""
-    return stack_integers(generator) if hides_loop_indices() else []
+    if not can_read_loops():
+        raise UnsupportedState(HIDDEN_LOOPS)
+    return stack_integers(generator)
 
 
 def read_sealed_iterator(base: type, iterator: object) -> tuple[object, ...]:

@@ -17,11 +17,9 @@ import itertools
 import re
 import threading
 import types
-import warnings
 from array import array
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from operator import attrgetter
 from struct import Struct, calcsize
@@ -30,7 +28,7 @@ from typing import Any
 from roamcheck.nodes.support.inspection import DICTS
 from roamcheck.nodes.values.adapters import read_only_array
 
-from .adapters import FRAMES, Adapter, construct, constructor_adapter, is_sealed_iterator
+from .adapters import FRAMES, Adapter, construct, constructor_adapter
 from .forms import NATIVE, OPAQUE, UnsupportedState
 from .interpreter import (
     count_arguments,
@@ -51,7 +49,7 @@ JSON_OPTIONS = (
     "parse_float",
     "parse_int",
     "parse_constant",
-    *(["array_hook"] if hasattr(_json.make_scanner, "array_hook") else []),  # new in Python 3.15
+    "array_hook",
 )
 # Iterators whose whole state is their own fields and the objects that they hold.
 SELF_CONTAINED_ITERATORS = (
@@ -63,7 +61,7 @@ SELECTIONS = (
     *(itertools.product, itertools.permutations),
     *(itertools.combinations, itertools.combinations_with_replacement),
 )
-# How to read the iterators that cannot be pickled from Python 3.14 on.
+# How to read the iterators of `itertools`, which cannot be pickled.
 ITERATOR_READERS: dict[type, Callable[[Any], Iterable[object]]] = {
     **{base: partial(read_sealed_iterator, base) for base in SELF_CONTAINED_ITERATORS},
     **{base: partial(read_pointing_iterator, base) for base in POINTING_ITERATORS},
@@ -246,11 +244,8 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
     parts: Any
     if base in copyreg.dispatch_table:
         parts = copyreg.dispatch_table[base](value)
-    elif type(value) in ITERATOR_ARGUMENTS and is_sealed_iterator(base):
+    elif type(value) in ITERATOR_ARGUMENTS:
         parts = base, ITERATOR_ARGUMENTS[base](value)
-    elif base.__module__ == "itertools":
-        with without_deprecation(base):
-            parts = base.__reduce__(value)
     # The inherited `__reduce_ex__` would call a subclass's `__reduce__` in place of this one.
     elif base.__reduce_ex__ is object.__reduce_ex__ and base.__reduce__ is not object.__reduce__:
         parts = base.__reduce__(value)
@@ -271,13 +266,6 @@ def read_reduced(base: Any, value: Any) -> Iterable[Any]:
     return content
 
 
-def without_deprecation(base: type) -> AbstractContextManager[None]:
-    """Silence the warning of Python 3.12 and 3.13 that `itertools` will lose its pickling hooks."""
-    if base.__module__ != "itertools":
-        return nullcontext()
-    return warnings.catch_warnings(action="ignore", category=DeprecationWarning)
-
-
 def overrides_pickling(value: Any, base: type) -> bool:
     """Return whether the value's class replaces one of the pickling hooks of its C base."""
     hooks = ("__reduce__", "__getstate__", "__getnewargs__", "__getnewargs_ex__")
@@ -293,8 +281,7 @@ def build_reduced(base: Any, kind: type, *content: Any) -> Any:
     constructor, arguments, state, items, pairs = content
     value = construct(base, kind, *arguments) if constructor is kind else constructor(*arguments)
     if state is not None and hasattr(base, "__setstate__"):
-        with without_deprecation(base):
-            base.__setstate__(value, state)
+        base.__setstate__(value, state)
     for item in items:
         base.append(value, item)
     for key, item in pairs:
@@ -352,11 +339,7 @@ BUILTIN_METHOD = Adapter(NATIVE, read_builtin_method, build_builtin_method)
 CODECS = _multibytecodec.MultibyteIncrementalDecoder, _multibytecodec.MultibyteIncrementalEncoder
 LIBRARY_ADAPTERS: dict[type, Adapter] = {
     **dict(table_adapters()),
-    **{
-        base: Adapter(OPAQUE, read)
-        for base, read in ITERATOR_READERS.items()
-        if is_sealed_iterator(base)
-    },
+    **{base: Adapter(OPAQUE, read) for base, read in ITERATOR_READERS.items()},
     types.MappingProxyType: view_adapter(types.MappingProxyType),
     bytearray: constructor_adapter(bytearray, lambda value: (bytes(memoryview(value)),)),
     array: constructor_adapter(array, lambda value: (value.typecode, array.tobytes(value))),

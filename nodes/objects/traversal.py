@@ -24,7 +24,7 @@ from roamcheck import native
 from roamcheck.nodes.support.inspection import own_dict
 from roamcheck.nodes.support.records import record
 
-from .adapters import FRAMES, frame_variables
+from .adapters import FRAMES
 from .class_layout import CACHED_HASH, ClassLayout
 from .forms import (
     ATOMS,
@@ -236,7 +236,7 @@ class Freezer:
             # The variables of an unfinished generator or coroutine serve as its attributes.
             if layout.base in FRAMES and content:
                 frame = getattr(value, FRAMES[layout.base])
-                attributes = dict(sorted(frame_variables(frame).items()))
+                attributes = dict(sorted(frame.f_locals.items()))
         if not attributes:
             return adapter.style, name, content, (), ()
         names, is_complete = self.attribute_names(attributes)

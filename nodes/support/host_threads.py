@@ -54,7 +54,7 @@ class ModuleViews:
         self.unpatched = Members(self.originals, self.patched)
         self.thread = type("View", (threading.local,), {"members": self.unpatched})()
         members = {"__module__": __name__, "_thread_view": self.thread, "__slots__": ()}
-        # In code that has run often, Python 3.15 reads a module's dict directly and skips the
+        # In code that has run often, Python reads a module's dict directly and skips the
         # properties, unless the class changes the lookup. This fallback only repeats the error.
         members["__getattr__"] = ModuleType.__getattribute__
         self.kind = type("module", (ModuleType,), members)

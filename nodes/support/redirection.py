@@ -193,7 +193,7 @@ def has_known_layout() -> bool:
     The last test redirects a private copy of `abs`. Each test makes the next one safe to run.
     """
     # Without the GIL, another thread could see a function half changed.
-    if not getattr(sys, "_is_gil_enabled", lambda: True)():
+    if not sys._is_gil_enabled():
         return False
     if BuiltinFunctionType.__basicsize__ != object.__basicsize__ + ctypes.sizeof(Fields):
         return False

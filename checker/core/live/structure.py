@@ -28,7 +28,6 @@ from types import (
 )
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.objects.class_layout import CACHED_HASH, SUBSTITUTES, TWIN_OF
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.support.inspection import is_a, own_dict
@@ -76,7 +75,7 @@ def read_generator(generator: Any) -> dict[str, Any]:
     if frame is None:
         return {}
     position = {"(line)": frame.f_lineno, "(delegate)": generator.gi_yieldfrom}
-    return position | frame_variables(frame)
+    return position | dict(frame.f_locals)
 
 
 def read_function(function: FunctionType) -> dict[str, Any]:

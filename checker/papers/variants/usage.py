@@ -21,7 +21,7 @@ from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.handler_code import HandlerFunction, handler_functions
 from roamcheck.nodes.limits.gauge import Gauge, executed_lines
 from roamcheck.nodes.limits.reading import Limit, read_limits
-from roamcheck.nodes.recording import Recorder, recorded, traced
+from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .linking import LinkedVariant
@@ -67,7 +67,7 @@ class VariantUsage:
         self.called_elsewhere: set[str] = set()  # in another model or process
 
     def watch[T](self, function: Callable[..., T], *arguments: Any) -> T:
-        return cast(T, recorded(self.recorder, traced, function, *arguments))
+        return recorded(self.recorder, function, *arguments)
 
     def called(self) -> set[str]:
         """Return the keys of the functions that have run. One function may have several keys."""

@@ -23,7 +23,6 @@ from types import AsyncGeneratorType, BuiltinMethodType, CoroutineType, FrameTyp
 from typing import Any
 
 from roamcheck.checker.core.live.structure import Shape, shape_of
-from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.programs.mounting import DISK_READERS
@@ -47,7 +46,7 @@ def read_frame(frame: FrameType | None, awaited: object) -> dict[str, Any]:
     if frame is None:
         return {}
     position = {"(code)": frame.f_code, "(line)": frame.f_lineno, "(instruction)": frame.f_lasti}
-    return {**position, "(awaited)": awaited, **frame_variables(frame)}
+    return {**position, "(awaited)": awaited, **frame.f_locals}
 
 
 def read_future(future: Any) -> dict[str, Any]:

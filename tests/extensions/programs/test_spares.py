@@ -13,7 +13,6 @@ from roamcheck.checker.core.loading.watchdog import WatchedBlock, sample
 from roamcheck.model.classes.calls import TapedCall
 from roamcheck.model.classes.live import LiveNode
 from roamcheck.nodes.learned import NOTHING_LEARNED
-from roamcheck.nodes.objects.adapters import frame_variables
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.programs import restoring
 from roamcheck.programs.model.nodes import ProgramNodes
@@ -278,7 +277,7 @@ def test_reading_a_frame_does_not_make_a_profile_hook_keep_its_variables_alive()
 
     generator = drop()
     next(generator)
-    frame_variables(generator.gi_frame)
+    dict(generator.gi_frame.f_locals)
     sys.setprofile(lambda *_: None)
     try:
         assert next(generator) is None

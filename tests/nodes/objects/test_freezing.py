@@ -15,7 +15,6 @@ import queue
 import random
 import re
 import struct
-import sys
 import threading
 import time
 import types
@@ -163,11 +162,6 @@ def half_decoded(encoding):
         (after(iter([1, 2])), list),
         (after(enumerate(zip("abc", range(3), strict=True))), list),
         (after(iter(deque("ab"))), list),
-        pytest.param(
-            after(itertools.cycle("ab")),
-            next,
-            marks=pytest.mark.skipif(sys.version_info >= (3, 14), reason="compared, not copied"),
-        ),
         (after(itertools.count(1)), next),
         (after(itertools.count(0.5, 2)), next),
         (after(itertools.count(2**70)), next),

@@ -1,15 +1,13 @@
-"""State that only some versions of Python hide, and syntax that only some of them have."""
+"""State that Python hides, and classes that it generates."""
 
 import gc
 import itertools
-import sys
 from dataclasses import dataclass
 
 import pytest
 
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.objects import interpreter
-from roamcheck.nodes.objects.adapters import is_sealed_iterator
 from roamcheck.nodes.objects.freezing import UnsupportedState, digest, freeze
 from roamcheck.nodes.objects.references import References
 from support.class_nodes import Program, is_violated
@@ -91,11 +89,8 @@ def test_positions_in_a_product_of_repeated_items_are_never_merged():
     def make():
         return itertools.product("aaa")
 
-    if is_sealed_iterator(itertools.product):
-        with pytest.raises(UnsupportedState, match="product of repeated items"):
-            digest_after(make, 1)
-    else:
-        assert digest_after(make, 1) != digest_after(make, 2)
+    with pytest.raises(UnsupportedState, match="product of repeated items"):
+        digest_after(make, 1)
 
 
 def test_position_of_a_coroutine_is_part_of_the_state():
@@ -115,7 +110,7 @@ def test_advancing_a_shared_iterator_is_a_change(make):
 def test_generator_is_refused_if_its_loops_cannot_be_read(monkeypatch):
     monkeypatch.setattr(interpreter, "has_iterator", lambda _: False)
     monkeypatch.setattr(interpreter, "stack_integers", lambda _: [])
-    interpreter.hides_loop_indices.cache_clear()
+    monkeypatch.setattr(interpreter, "can_read_loops", interpreter.can_read_loops.__wrapped__)
     with pytest.raises(UnsupportedState, match="loops cannot be read"):
         digest_after(ITERATORS["tuple"], 1)
 
@@ -132,7 +127,6 @@ def test_collecting_the_class_that_slots_replaced_is_no_change():
     assert not changes(scan)
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="needs the syntax for type parameters")
 def test_node_may_use_a_class_with_type_parameters(tmp_path):
     module = "import dataclasses\n@dataclasses.dataclass(frozen=True)\nclass Box[T]:\n    body: T"
     receive = "self.x = Box(m), Box[str](m)"

@@ -98,8 +98,6 @@ class Timeout(Exception):
 
 @dataclass(frozen=True, init=False)
 class Deadline(date):
-    """Without a docstring, `dataclass` fails on this class in Python 3.11.2."""
-
     pass
 
 

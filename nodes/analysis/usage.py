@@ -20,7 +20,8 @@ class Iteration(Flag):
     """How a line of code takes the members of a built-in set, as seen while the line runs."""
 
     LOOP = auto()  # one by one, as `for`, `tuple` and `f(*s)` do
-    COPY = auto()  # straight from the set's table, as `list`, `sorted` and `[*s]` do
+    COPY = auto()  # as `list` and `sorted` do, which only the C extension can see
+    UNPACK = auto()  # as `[*s]` does, straight from the set's table
     POP = auto()
     # CANCEL and GATHER are combined with a flag above, and say what the members are used for.
     CANCEL = auto()  # `for task in tasks: task.cancel()`

@@ -512,7 +512,7 @@ class Body:
         match self.uses.parents.get(node):
             case ast.GeneratorExp() | ast.Call(_, [_]):
                 return Iteration.LOOP
-        return Iteration.COPY
+        return Iteration.UNPACK
 
     def visit_statement(self, node: ast.stmt) -> None:
         """Apply a statement's assignments to the taints, and visit its expressions."""

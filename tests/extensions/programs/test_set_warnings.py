@@ -35,6 +35,8 @@ TASKS = (
 USES = [
     "for x in s: self.result = x",
     "self.result = [x for x in s]",
+    "self.result = list(s)",
+    "self.result = sorted(s, key=len)",
     "self.result = next(iter(s))",
     "self.result = ','.join(s)",
     "self.result = max(s, key=len)",
@@ -80,9 +82,7 @@ def test_live_runs_are_watched_too(run, options, members, tmp_path):
     ("body", "expected"),
     [
         ("self.result = [x for x in Members('ab')]", "True"),
-        ("self.result = list(set('ab'))", "True"),
         ("self.result = [0, *set('ab')]", "True"),
-        ("self.result = sorted(set('ab'), key=len)", "True"),
         ("self.result = [*dict.fromkeys(set('ab'))]", "True"),
         ("self.result = [*itertools.chain(set('ab'))]", "True"),
         ("lists = map(list, [set('ab')])\nself.result = next(lists)", "True"),
@@ -101,6 +101,7 @@ def test_iterations_that_the_watch_may_miss_keep_their_warning(body, expected, t
         TASKS.format("asyncio.sleep(2)") + "for each in asyncio.as_completed(tasks): await each",
         TASKS.format("asyncio.sleep(2)") + "await asyncio.gather(*tasks)",
         TASKS.format("idle()") + "for task in tasks: task.cancel()",
+        TASKS.format("idle()") + "for t in list(tasks): t.cancel()",
         "s = set('ab')\nlog.info('%s', ', '.join(s), extra={'all': [x.upper for x in s]})",
         "for x in set('ab'): log.critical('left: %s', x)",
     ],
@@ -114,6 +115,7 @@ def test_uses_that_show_no_order(body, tmp_path):
     sample(
         [
             TASKS.format("tidy(ended, n)") + "for task in tasks: task.cancel()",
+            TASKS.format("tidy(ended, n)") + "for t in list(tasks): t.cancel()",
             TASKS.format("asyncio.sleep(2, n)") + "self.result = await asyncio.gather(*tasks)",
             "await asyncio.gather(*{asyncio.sleep(0) for _ in 'ab'})",
             "await asyncio.wait({asyncio.create_task(asyncio.sleep(1, x)) for x in set('ab')})",

@@ -56,15 +56,22 @@ def is_order_noticed(use, tmp_path):
     return is_violated(result) or bool(result.warnings)
 
 
-@pytest.mark.parametrize("use", ["[k for k in members][0]", "tuple(members)[0]"])
+@pytest.mark.parametrize(
+    "use",
+    [
+        "[k for k in members][0]",
+        "tuple(members)[0]",
+        "list(members)[0]",
+        "sorted(members, key=bool)[0]",
+        "((got := []).extend(members) or got)[0]",
+    ],
+)
 def test_a_loop_over_a_set_of_unknown_origin_is_noticed(use, tmp_path):
     assert is_order_noticed(use, tmp_path)
 
 
 @known_hole
-@pytest.mark.parametrize(
-    "use", ["members.pop()", "[*dict.fromkeys(members)][0]", "list(members)[0]", "[*members][0]"]
-)
+@pytest.mark.parametrize("use", ["members.pop()", "[*dict.fromkeys(members)][0]", "[*members][0]"])
 def test_fixme_any_use_of_a_set_of_unknown_origin_is_noticed(use, tmp_path):
     assert is_order_noticed(use, tmp_path)
 

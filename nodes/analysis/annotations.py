@@ -7,6 +7,7 @@ and matches any class of that name.
 
 from __future__ import annotations
 
+from annotationlib import Format
 from collections.abc import Callable
 from functools import cache, reduce
 from inspect import Parameter, signature, unwrap
@@ -36,9 +37,13 @@ def resolved_parameters(func: Callable[..., Any]) -> list[Parameter]:
         try:
             return eval(annotation, namespace)
         except NameError:
-            parts = annotation.partition("[")[0].split("|")
-            return reduce(or_, (stand_in(part.rpartition(".")[2].strip()) for part in parts))
+            parts = [part.strip() for part in annotation.partition("[")[0].split("|")]
+            if parts != [annotation]:  # some parts may be in scope, such as an alias
+                return reduce(or_, map(resolve, parts))
+            return stand_in(annotation.rpartition(".")[2])
 
-    return [
-        p.replace(annotation=resolve(p.annotation)) for p in signature(func).parameters.values()
-    ]
+    try:
+        declared = signature(func)
+    except NameError:  # from a deferred annotation
+        declared = signature(func, annotation_format=Format.STRING)
+    return [p.replace(annotation=resolve(p.annotation)) for p in declared.parameters.values()]

@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from enum import Enum, auto
 from functools import partial
-from inspect import Parameter, signature
+from inspect import Parameter
 from types import FunctionType, MethodType
 from typing import Any
 
 from roamcheck.nodes.support.class_caches import class_cache
-from roamcheck.nodes.support.inspection import closure_of
+from roamcheck.nodes.support.inspection import closure_of, signature_of
 
 MAX_WRAPPERS = 8
 
@@ -35,7 +35,9 @@ def connection_passing(
 
     `positional` is the number of arguments that come before it.
     """
-    parameters = signature(function, follow_wrapped=False).parameters if has_code(function) else {}
+    parameters = (
+        signature_of(function, follow_wrapped=False).parameters if has_code(function) else {}
+    )
     if parameter := parameters.get("connection"):
         if parameter.kind is Parameter.POSITIONAL_OR_KEYWORD:
             return Passing.KEYWORD if [*parameters].index("connection") >= positional else None
@@ -99,7 +101,7 @@ def is_named(value: object, event: str) -> bool:
 def has_code(function: object) -> bool:
     """Return whether a callable has a signature of its own, unlike a `functools.cache`."""
     with suppress(TypeError, ValueError):
-        return signature(function, follow_wrapped=False) is not None  # type: ignore[arg-type]
+        return signature_of(function, follow_wrapped=False) is not None  # type: ignore[arg-type]
     return False
 
 
@@ -110,10 +112,10 @@ def names_connection(function: object) -> bool:
 
 def has_default(function: Any) -> bool:
     """Return whether `function` has a default for `connection`, or no such parameter."""
-    parameter = signature(function).parameters.get("connection")
+    parameter = signature_of(function).parameters.get("connection")
     return parameter is None or parameter.default is not Parameter.empty
 
 
 def is_keyword_only(function: Any) -> bool:
-    parameter = signature(function).parameters.get("connection")
+    parameter = signature_of(function).parameters.get("connection")
     return parameter is not None and parameter.kind is Parameter.KEYWORD_ONLY

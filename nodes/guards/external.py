@@ -33,9 +33,10 @@ FILE_CALLS = {
     *("open", "read", "write", "stat", "lstat", "access", "listdir", "scandir"),
     *("mkdir", "rmdir", "remove", "unlink", "rename", "replace"),
 }
-PROCESS_CALLS = {"getpid", "getppid", "putenv", "unsetenv"}
+PROCESS_CALLS = {"getpid", "getppid", "putenv", "unsetenv", "_clearenv"}
 SYSTEM_CALLS = {
     *("urandom", "getrandom", "times", "fork", "system", "posix_spawn", "pipe"),
+    "timerfd_create",
     *PROCESS_CALLS,
     *FILE_CALLS,
 }

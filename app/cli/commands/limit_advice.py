@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from inspect import signature
 
 from roamcheck.app.cli.terminal.next_steps import given_words
 from roamcheck.checker.core.loading.factories import GRAPH, ParamText
@@ -24,6 +23,7 @@ from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, UsageError
+from roamcheck.nodes.support.inspection import signature_of
 
 PURPOSE = "to go past the limit"
 # The bounds of a `pubsub` model that a burst may raise, unless the user has set them.
@@ -90,7 +90,7 @@ def wider_params(system: GraphSystem, given: dict[str, object]) -> Iterator[dict
     if given.keys() & LIBRARY_BOUNDS:
         yield {name: value for name, value in given.items() if name not in LIBRARY_BOUNDS}
     most = str(system.network.at_most)
-    for name, parameter in signature(system.hunt.factory.function).parameters.items():
+    for name, parameter in signature_of(system.hunt.factory.function).parameters.items():
         if name == "at_most" or str(given.get(name, parameter.default)) == most:
             yield given | {name: ParamText("ALL")}
 

@@ -9,12 +9,13 @@ property.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Sequence
-from inspect import Parameter, signature
+from inspect import Parameter
 from operator import itemgetter
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Property, PropertyKind, State
 from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.support.inspection import signature_of
 
 from .direct import DirectExecutor
 
@@ -265,6 +266,6 @@ def form_of(state: Any) -> Hashable:
 
 def takes_in_order(function: Callable[..., object], names: Collection[str]) -> bool:
     """Return whether `names` are the function's first parameters, and can be passed by position."""
-    first = [*signature(function, follow_wrapped=False).parameters.values()][: len(names)]
+    first = [*signature_of(function, follow_wrapped=False).parameters.values()][: len(names)]
     positional = [p.name for p in first if p.kind is Parameter.POSITIONAL_OR_KEYWORD]
     return bool(names) and positional == [*names]

@@ -8,10 +8,10 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from enum import Enum
-from inspect import signature
 from typing import Any, NamedTuple
 
 from roamcheck.checker.support.text import shell_command
+from roamcheck.nodes.support.inspection import signature_of
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .annotations import SEQUENCES, Annotation, MisfitError, choices_of, is_same_kind
@@ -35,7 +35,7 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
     # annotation: it may be a probe that records whether the function reads it.
     if key == GRAPH and (type(given) is not ParamText or has_named_nodes(value)):
         return Argument(value)
-    parameters = signature(factory).parameters
+    parameters = signature_of(factory).parameters
     parameter = parameters.get(key) or [*parameters.values()][-1]  # the last is `**keywords`
     default = parameter.default
     plain = with_names(value)

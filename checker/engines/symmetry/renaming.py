@@ -61,6 +61,8 @@ class Swap:
         kind: Any = type(value)
         if kind is tuple or kind is frozenset:
             return kind(map(self, value))
+        if kind is frozendict:
+            return frozendict(map(self, value.items()))
         if kind is MarkedState:
             state = self(unmarked(value))
             return MarkedState(state.node, state.links, state.up, state.clocks, self(value.before))

@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from inspect import Parameter, signature
+from inspect import Parameter
 from random import Random
 from typing import Any
 
@@ -25,6 +25,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.support.class_caches import forget_classes
+from roamcheck.nodes.support.inspection import signature_of
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import CodedWarning
@@ -130,7 +131,7 @@ def factory_of(target: Any, params: Mapping[str, object]) -> NetworkFactory:
 def takes_graph(hunt: NetworkHunt) -> bool:
     """Return whether the model's function accepts a graph, by name or in its `**keywords`."""
     function = hunt.factory.function
-    parameters = signature(function).parameters if callable(function) else {}
+    parameters = signature_of(function).parameters if callable(function) else {}
     if GRAPH in parameters:
         return True
     if all(each.kind is not Parameter.VAR_KEYWORD for each in parameters.values()):

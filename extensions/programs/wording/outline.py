@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+from annotationlib import Format, get_annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
 from functools import cache
@@ -214,10 +215,8 @@ def inherited_names(kind: type) -> set[str]:
         members = vars(base)
         functions = (part for part in members.values() if type(part) is FunctionType)
         used = (name for function in functions for name in function.__code__.co_names)
-        declared = members.get("__annotations__")
-        names[module_origin(base.__module__)].update(
-            members, used, declared if type(declared) is dict else ()
-        )
+        declared = get_annotations(base, format=Format.FORWARDREF)
+        names[module_origin(base.__module__)].update(members, used, declared)
     return names[Origin.LIBRARY] - names[Origin.USER]
 
 

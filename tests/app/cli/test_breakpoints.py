@@ -104,7 +104,7 @@ def debugged(folder, *commands, options=()):
 
 
 def stops(output):
-    """Return the function of each stop. Python 3.13 stops a line earlier: on `breakpoint()`."""
+    """Return the function of each stop."""
     return re.findall(r"> .*\.py\(\d+\)(\w+)\(\)", output)
 
 

@@ -125,4 +125,5 @@ def raft(servers=3, terms=2, entries=1, check="safety", symmetric=False):
     names = tuple(f"s{index}" for index in range(servers))
     nodes = {name: Server(name, frozenset(names) - {name}, terms, entries) for name in names}
     groups = [names] if symmetric else []
-    return Network(nodes, always=[one_leader, logs_agree], symmetric=groups, **PROPERTIES[check])
+    always = [one_leader, logs_agree]
+    return Network(nodes, early_timeouts=0, always=always, symmetric=groups, **PROPERTIES[check])

@@ -45,4 +45,4 @@ def in_window(sender, receiver):
 
 def window(size=3, items=8):
     nodes = {"sender": Sender(size, items), "receiver": Receiver()}
-    return Network(nodes, losses=ALL, always=[in_window])
+    return Network(nodes, losses=ALL, early_timeouts=0, always=[in_window])

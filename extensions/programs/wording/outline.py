@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
-from annotationlib import Format, get_annotations
+from annotationlib import Format, call_annotate_function, get_annotate_from_class_namespace
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
 from functools import cache
@@ -215,8 +215,13 @@ def inherited_names(kind: type) -> set[str]:
         members = vars(base)
         functions = (part for part in members.values() if type(part) is FunctionType)
         used = (name for function in functions for name in function.__code__.co_names)
-        declared = get_annotations(base, format=Format.FORWARDREF)
-        names[module_origin(base.__module__)].update(members, used, declared)
+        declared = members.get("__annotations__")
+        if annotate := get_annotate_from_class_namespace(members):
+            # Reading the attribute would store its value in the class.
+            declared = call_annotate_function(annotate, Format.STRING, owner=base)
+        names[module_origin(base.__module__)].update(
+            members, used, declared if type(declared) is dict else ()
+        )
     return names[Origin.LIBRARY] - names[Origin.USER]
 
 

@@ -126,4 +126,4 @@ def test_a_model_that_a_command_can_load_is_replayed_by_roamcheck(tmp_path, test
 def test_a_network_of_the_test_is_replayed_by_pytest(tmp_path, options):
     result = pasted(tmp_path, "test_fixture", *options)
     assert "small is still violated by the saved counterexample" in result.stdout
-    assert result.stdout.count("-> self.count += self.step") == 1
+    assert result.stdout.count("-> breakpoint()") == 1

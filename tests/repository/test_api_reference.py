@@ -55,10 +55,10 @@ def definition(path: str) -> tuple[ast.AST, str | None]:
     for node, following in reversed([*pairwise([*scope.body, None])]):
         if getattr(node, "name", None) == name:
             return node, ast.get_docstring(node)
-        if isinstance(node, ast.Assign | ast.AnnAssign):
-            target = node.targets[0] if isinstance(node, ast.Assign) else node.target
-            if ast.unparse(target) == name:
-                return node, ast.get_docstring(ast.Module([following], []))
+        match node:
+            case ast.Assign([target, *_]) | ast.AnnAssign(target) | ast.TypeAlias(target):
+                if ast.unparse(target) == name:
+                    return node, ast.get_docstring(ast.Module([following], []))
     for node in ast.walk(scope):
         if isinstance(node, ast.ImportFrom) and name in [alias.name for alias in node.names]:
             is_package = file_of(parent).name == "__init__.py"

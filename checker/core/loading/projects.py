@@ -296,7 +296,7 @@ def encoding_errors(files: Iterable[Path]) -> Iterator[None]:
     try:
         yield
     except (SyntaxError, ValueError) as error:
-        if isinstance(error, SyntaxError) and "'utf-8' codec can't decode" in str(error):
+        if isinstance(error, SyntaxError) and re.search("Non-UTF-8|'utf-8' codec", error.msg):
             raise ModelError(f"{error.filename}: {NOT_UTF8}") from None
         if "null bytes" in str(error):  # this error names no file
             for file in files:

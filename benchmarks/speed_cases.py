@@ -82,7 +82,7 @@ CASES: dict[str, Case | Sampling] = {
         "--nodes 32 --set thrifty=False --set at_most=40 --seeds 5",
     ),
     "program-locks": Case("tests/extensions/programs/models/lock_service.py", "overlaps=1", 2_467),
-    "program-upload": Case("benchmarks/models/upload.py", "", 1_853),
+    "program-upload": Case("benchmarks/models/upload.py", "", 1_265),
     "program-deviations": Sampling(
         "tests/extensions/programs/models/lock_service.py",
         "--set overlaps=1 --deviations 2",

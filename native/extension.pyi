@@ -1,7 +1,6 @@
 """The types of extension.pyx and the files that it includes."""
 
 from collections.abc import Callable, Iterable
-from types import FrameType
 from typing import Any
 
 import numpy as np
@@ -70,19 +69,8 @@ class QuickEncoder:
     def is_copy(self, first: object, second: object) -> bool: ...
 
 # guards.pxi
-class HookFilter:
-    def __init__(
-        self,
-        hook: Callable[[FrameType, str, Any], None],
-        executed: dict[int, Any],
-        cached: dict[int, Any],
-        names: frozenset[str],
-    ) -> None: ...
-    def __call__(self, frame: FrameType, event: str, argument: Any) -> None: ...
-
 def has_only_serials(encoding: str, serials: set[str]) -> bool: ...
-def install_hook(hook: Callable[[FrameType, Any, Any], object] | None) -> None: ...
-def untraced(function: Callable[..., Any], *arguments: Any) -> Any: ...
+def untraced[T](function: Callable[..., T], *arguments: Any) -> T: ...
 def touched_watches(watches: Iterable[Any], unset: object) -> list[Any]: ...
 
 # interception.pxi

@@ -5,102 +5,11 @@ from cpython.dict cimport PyDict_GetItemWithError, PyDict_Next
 from cpython.object cimport PyObject
 from cpython.type cimport PyType_Check
 
-cdef extern from "Python.h":
-    ctypedef struct ProfiledFrame "PyFrameObject"
-    ctypedef int (*ProfileFunction "Py_tracefunc")(PyObject*, ProfiledFrame*, int, PyObject*)
-    void set_c_profiler "PyEval_SetProfile"(ProfileFunction, PyObject*)
-    object code_of_frame "(PyObject *)PyFrame_GetCode"(ProfiledFrame*)
-    enum:
-        EVENT_CALL "PyTrace_CALL"
-        EVENT_RETURN "PyTrace_RETURN"
-        EVENT_C_CALL "PyTrace_C_CALL"
-
 cdef extern from *:
     """
     #define GUARDS_CLASS_DICT(kind) (((PyTypeObject *)(kind))->tp_dict)
-    #define GUARDS_C_NAME(f) (PyCFunction_Check(f) ? ((PyCFunctionObject *)f)->m_ml->ml_name : 0)
     """
     PyObject* class_dict "GUARDS_CLASS_DICT"(object)
-    const char* c_function_name "GUARDS_C_NAME"(object)
-
-from sys import setprofile as set_python_profiler
-
-
-@cython.final
-cdef class HookFilter:
-    """Passes to `hook` only the events on which `Guards.hook` may act.
-
-    These are calls of code that is not in `executed`, returns from code that is in `cached`, and
-    calls of the C functions that have one of the `names`. Both dicts are by the code's address.
-    """
-
-    cdef object hook
-    cdef dict executed
-    cdef dict cached
-    cdef frozenset names
-    cdef u8[4096] may_be_named  # by `name_hash`; reading `__name__` would create a string
-
-    def __init__(
-        self, hook, dict executed not None, dict cached not None, frozenset names not None
-    ):
-        self.hook = hook
-        self.executed = executed
-        self.cached = cached
-        self.names = names
-        for name in names:
-            self.may_be_named[name_hash(name.encode())] = True
-
-    def __call__(self, frame, event, argument):
-        """Filter nothing, if other code has saved the hook and put it back with `setprofile`."""
-        self.hook(frame, event, argument)
-
-    cdef int on_event(self, ProfiledFrame* frame, int event, object argument) except -1:
-        cdef const char* name
-        if event == EVENT_CALL:
-            if address_of_code(frame) not in self.executed:
-                self.hook(<object><PyObject*>frame, "call", argument)
-        elif event == EVENT_C_CALL:
-            name = c_function_name(argument)
-            if (not name or self.may_be_named[name_hash(name)]) and argument.__name__ in self.names:
-                self.hook(<object><PyObject*>frame, "c_call", argument)
-        elif event == EVENT_RETURN:
-            if self.cached and address_of_code(frame) in self.cached:
-                self.hook(<object><PyObject*>frame, "return", argument)
-        return 0
-
-
-cdef inline u32 name_hash(const char* name) noexcept:
-    cdef u32 total = 0
-    while name[0]:
-        total = 31 * total + <u8>name[0]
-        name += 1
-    return total % 4096
-
-
-cdef inline object address_of_code(ProfiledFrame* frame):
-    code = code_of_frame(frame)
-    return <size_t><PyObject*>code
-
-
-cdef int filter_event(
-    PyObject* installed, ProfiledFrame* frame, int event, PyObject* argument
-) except -1:
-    # The hook may replace itself, which drops the interpreter's reference to the filter.
-    cdef HookFilter hook = <HookFilter>installed
-    try:
-        hook.on_event(frame, event, None if argument == NULL else <object>argument)
-    except BaseException:
-        set_c_profiler(NULL, NULL)  # as the interpreter does when a Python hook raises
-        raise
-    return 0  # outside the `try`; see extension.pyx
-
-
-def install_hook(hook):
-    """Do what `sys.setprofile` does, but let a `HookFilter` run without a Python call."""
-    if type(hook) is HookFilter:
-        set_c_profiler(<ProfileFunction>filter_event, <PyObject*>hook)
-    else:
-        set_python_profiler(hook)
 
 
 # The values of `Shape` in watches.py.
@@ -186,7 +95,7 @@ cdef extern from "Python.h":
 
 
 def untraced(function, *arguments):
-    """As in nodes/recording.py. This also suspends any tracer, and replaces neither hook."""
+    """Do as `observer.unobserved` does, by suspending the events of every tool in this thread."""
     suspend_tracing(traced_thread())
     try:
         return function(*arguments)

@@ -45,7 +45,6 @@ from .refusals import (
     stop,
 )
 from .sockets.endpoint import REAL_MEMBERS
-from .time.detection import prepare
 
 if TYPE_CHECKING:
     from roamcheck.nodes.guards.holes import Scope
@@ -108,12 +107,9 @@ class ProgramGuards(Guards):
     def enter(self, frame: FrameType) -> None:
         """Inspect a function that is about to run, before the ordinary guards do.
 
-        Watch its calls of `type`, which would reveal that the clock returns imitation floats. If it
-        may use a set, have the verdict say that only one order is tried. Code in
+        If it may use a set, have the verdict say that only one order is tried. Code in
         INSTALLATION_MODULES is not guarded.
         """
-        # A clock reading only poses as a float, which `type(t)` would reveal.
-        prepare(frame)
         effects: Any = RUNNING.effects
         # Reading bytecode is slow, so stop looking for sets once one has been noted.
         is_open = effects and not (self.names_sets and ONE_ORDER in effects.precision.assumed)

@@ -1,16 +1,12 @@
 """The native parts of the guards see what the Python code sees."""
 
-import sys
-import time
 from collections import OrderedDict, deque
-from functools import cache
-from types import CellType, SimpleNamespace
+from types import CellType
 
 import pytest
 
-from roamcheck import ModelError, native
+from roamcheck import native
 from roamcheck.nodes.guards.functions import has_only_serials
-from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.guards.watches import AttributeWatch, GlobalsWatch, touched, watches_for
 from roamcheck.nodes.values.identity import SERIAL
 
@@ -88,54 +84,3 @@ def test_the_same_watches_are_touched(change, count):
     exec(change, scope)
     assert touched(watches) == [watch for watch in watches if not watch.is_untouched()]
     assert len(touched(watches)) == count
-
-
-@cache
-def cached_list():
-    return []
-
-
-def indirect():
-    return id(indirect)
-
-
-def restores_the_hook(_):
-    hook = sys.getprofile()
-    sys.setprofile(None)
-    sys.setprofile(hook)
-    time.time()
-
-
-def refuse(reason):
-    raise ModelError(reason)
-
-
-def observations(subject):
-    cached_list.cache_clear()
-    guards = Guards([cached_list], [])
-    seen = SimpleNamespace(refusal=None)
-    try:
-        guards.run(lambda: subject(guards), refuse)
-    except ModelError as error:
-        seen.refusal = str(error)
-    seen.executed = [code for code in guards.executed.values() if code.co_filename == __file__]
-    seen.address_use = guards.address_use
-    seen.results = [watch.path for watch in guards.shared.scan.watches if "<result>" in watch.path]
-    return seen
-
-
-@pytest.mark.parametrize(
-    ("subject", "finding"),
-    [
-        (lambda _: time.time(), "refusal"),
-        (lambda guards: (guards.paused(indirect), time.time()), "refusal"),
-        (restores_the_hook, "refusal"),
-        (lambda _: indirect(), "address_use"),
-        (lambda _: cached_list(), "results"),
-    ],
-)
-def test_the_filter_hides_no_event_from_the_hook(subject, finding, monkeypatch):
-    filtered = observations(subject)
-    monkeypatch.setattr(native, "is_built", lambda: False)
-    assert observations(subject) == filtered
-    assert getattr(filtered, finding)

@@ -27,9 +27,6 @@ cdef extern from "interception.h":
     ctypedef int (*ItemSetter "objobjargproc")(PyObject*, PyObject*, PyObject*) except -1
     ItemSetter* item_setter_slot(object)
 
-cdef extern from "set_copies.h":
-    void install_iterating_copies(MethodDefinition*, MethodDefinition*)
-
 # By trampoline. An entry outlives `restore_functions`, since another thread may be in the call.
 cdef MethodDefinition* diverted_definitions[TRAMPOLINE_COUNT]
 cdef AnyMethod diverted_originals[TRAMPOLINE_COUNT]
@@ -102,11 +99,6 @@ cdef object call_diverted(int index, PyObject* owner, void* a, void* b, void* c,
 
 
 on_trampoline = call_diverted
-
-
-def iterate_when_copying(sort, extend):
-    """Make `list` and these two, `sorted` and `list.extend`, iterate over a set from now on."""
-    install_iterating_copies(method_definition(sort), method_definition(extend))
 
 
 def add_audit_listeners(dict listeners not None):

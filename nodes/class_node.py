@@ -129,7 +129,7 @@ class Node(Handlers):
         """Send `message` to each of these nodes except this one."""
         effects = handler_effects("broadcast")
         if isinstance(names, set | frozenset) and not effects.observes_send_order:
-            names = sorted(set(names), key=str)  # so that the set's order is not a choice
+            names = in_name_order(names)  # so that the set's order is not a choice
         elif type(names) is str and names == IN_RANGE:
             names = [IN_RANGE]
         for to in names:
@@ -487,6 +487,11 @@ def call_query(effects: Effects, node: Node, query: str) -> Iterable[Any]:
     if type(result) is not list and (isinstance(result, str) or not isinstance(result, Iterable)):
         effects.refuse(f"must return a list, got {result!r}")
     return result
+
+
+def in_name_order(names: Iterable[str]) -> list[str]:
+    """Sort a set of names. Unlike in `Node.broadcast`, no listener counts this as a read."""
+    return sorted(set(names), key=str)
 
 
 def list_query(effects: Effects, node: Node, query: str) -> list[Any]:

@@ -67,8 +67,6 @@ class Runtime:
     # Whether a node learns of disconnects even without a `link_down` handler.
     reports_disconnects: bool = False
     supports_counters: bool = True  # whether a check can renumber a `counter` in such a node
-    # Whether a handler is rerun for each iteration order of the sets that it builds.
-    reruns_handlers: bool = True
     has_cheap_states: bool = True  # whether extra analyses, such as a second search, are affordable
     serves_clocks: bool = False  # whether it simulates clocks itself, even without a `latency`
     isolates_globals: bool = False  # whether each node has its own module globals
@@ -76,13 +74,6 @@ class Runtime:
     def why_not_handlers_alone(self) -> str | None:
         """Return why the network cannot be run just by calling handlers, or None if it can."""
         return None
-
-    def with_open_set_orders(self, library_code: list[Any]) -> list[Any]:
-        """Return the items of `library_code` that may need a warning about untried set orders.
-
-        A runtime omits code if its verdicts already say that only one set order was tried there.
-        """
-        return library_code
 
     def own_timer_ticks(self, name: str) -> int | None:
         """Return how many clock ticks the internal timer `name` may wait. None for a user's

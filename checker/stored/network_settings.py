@@ -29,7 +29,7 @@ def former_pairing(header: Mapping[str, Any]) -> NodeBinding | None:
 
 def with_former_runtime(header: Mapping[str, Any], runtime: Runtime, learned: Learned) -> Learned:
     """Return `learned`, plus the settings that make `runtime` act as in the trace's release."""
-    if runtime.reruns_handlers and "built_sets" not in header:  # up to release 0.5
+    if "built_sets" not in header:  # up to release 0.5, and with programs up to 0.16
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
     if predates_summaries(header):
         learned = runtime.as_released(header.get("version"), learned)

@@ -44,6 +44,7 @@ from .runtime.time.clock import Clock
 from .runtime.time.dates import holds_date
 from .runtime.time.decisions import WATCH
 from .runtime.time.stand_ins import with_plain_numbers
+from .set_orders import ordered_sets
 
 MAX_ITERATIONS = 100  # event loop iterations per step; a busy program continues in the next step
 
@@ -343,6 +344,7 @@ class OwnProcess:
             effects.references.globals.applied(program),
             mounted(effects),
             own_entropy(effects),
+            ordered_sets(effects),
         ):
             yield
 

@@ -10,25 +10,21 @@ it gains a member.
 
 from __future__ import annotations
 
-import ast
 import asyncio
 import sys
 from collections.abc import Callable, Iterator
-from functools import lru_cache
 from itertools import permutations
-from types import CodeType, FrameType
+from types import FrameType
 from typing import Any, override
 
-from roamcheck.nodes.analysis.set_usage import called_name, has_real_loggers, is_logging, syntax_at
-from roamcheck.nodes.analysis.usage import Iteration
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.guards.sets.blind_uses import only_cancels
+from roamcheck.nodes.guards.set_slots import plain_iterator
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .entropy.draws import RUNNING
 from .runtime.fidelity import is_faithful
 from .runtime.frames import is_program_code, line_of
-from .runtime.set_watch import harmless_purposes
+from .runtime.task_orders import is_indifferent
 
 MAX_PERMUTED = 4  # the largest set for which all orders are tried
 SOME_ORDERS = (
@@ -58,7 +54,7 @@ class WaitSet(set[Any]):
 
     @override
     def __iter__(self) -> Iterator[Any]:
-        return in_order(set.__iter__(self), self.ordered(sys._getframe(1)))
+        return in_order(plain_iterator(self), self.ordered(sys._getframe(1)))
 
     @override
     def pop(self) -> Any:
@@ -82,7 +78,7 @@ class WaitSet(set[Any]):
         known = [member for member in self.order if member in self]
         if len(known) == len(self):
             return known
-        members = [*set.__iter__(self)]
+        members = [*plain_iterator(self)]
         effects = CURRENT.value
         if len(members) < 2 or effects is None or not is_program_code(user):
             return members
@@ -102,36 +98,6 @@ def in_order(iterator: Iterator[Any], members: list[Any]) -> Iterator[Any]:
     """Yield `members`, and advance the set's own `iterator`, which raises if the set is resized."""
     for _ in iterator:
         yield members.pop(0)
-
-
-def is_indifferent(user: FrameType, members: list[Any]) -> bool:
-    purpose = purpose_at(user.f_code, user.f_code.co_filename, user.f_lasti)
-    if purpose is Iteration.CANCEL and not has_real_loggers(user, (ast.For,)):
-        return False
-    return bool(purpose and purpose & harmless_purposes(members))
-
-
-@lru_cache(1024)
-def purpose_at(code: CodeType, file: str, offset: int) -> Iteration | None:
-    """Return the kind of iteration at `offset`, or None if it is neither of these:
-
-    * A loop that only cancels tasks.
-    * A `gather` whose results are dropped.
-
-    In both, the order may be irrelevant. `file` only completes the cache key, since code objects
-    from different files can be equal.
-    """
-    for node, parents in syntax_at(code, offset):
-        # The position of a loop is that of its iterable.
-        is_iterable = getattr(parents[node], "iter", None) is node
-        match parents[node] if is_iterable else node:
-            case ast.For(ast.Name(task), source, body, []) if only_cancels(body, task, is_logging):
-                if isinstance(source, ast.Name | ast.Attribute) or called_name(source) == "list":
-                    return Iteration.CANCEL
-            case ast.Call(_, [ast.Starred(ast.Name())]) if called_name(node) == "gather":
-                if type(parents[node]) is ast.Await and type(parents[parents[node]]) is ast.Expr:
-                    return Iteration.GATHER
-    return None
 
 
 def chosen_order(members: list[Any], user: FrameType) -> tuple[Any, ...]:

@@ -50,17 +50,13 @@ class NetworkGuards:
         # * a routing property's `hop_key` -> "", once the property has seen a next hop.
         self.texts: dict[str, str] = {}
         self.outside: OutsideReads | None = None
-        # The cache of `library_warnings`, keyed by the number of functions and places checked.
-        self.library_holes: dict[int, list[CodedWarning]] = {0: []}
 
     @cached_property
     def steps(self) -> FunctionGuards:
         """The guards for the handlers of frozen nodes, and for function moves."""
         nodes = self.network.distinct_nodes()
         frozen = [type(n) for n in nodes if not isinstance(n, Blueprint) and not is_snapshot(n)]
-        guards = FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
-        guards.explores_built_sets = network_runtime(self.network).reruns_handlers
-        return guards
+        return FunctionGuards([*frozen, *function_moves(self.network)], self.network.harmless)
 
     @cached_property
     def properties(self) -> FunctionGuards:
@@ -72,6 +68,8 @@ class NetworkGuards:
             may_remember=True,
             sealed=sealed_packages(network),
         )
+        # The guards of class nodes find these holes in the properties too, and know the runtime.
+        guards.finds_order_holes = not network.blueprints()
         # A property may call the nodes' methods, which a scan of its globals would not find.
         for node in network.distinct_nodes():
             guards.shared.add_named_members(kind_of(node))
@@ -98,25 +96,7 @@ class NetworkGuards:
     def warnings(self) -> list[CodedWarning]:
         found = [text for guards in self.in_use() for text in guards.warnings()]
         found += self.outside.warnings() if self.outside else ()
-        found += self.library_warnings()
         return [*self.notes | dict.fromkeys(found)]
-
-    def library_warnings(self) -> list[CodedWarning]:
-        """Return the warnings about code that may depend on the iteration order of a set.
-
-        They cover the functions of large libraries that have run so far, and each set for which the
-        search tried only some orders, or none.
-        """
-        used = [entry for guards in self.in_use() for entry in guards.used_library_code()]
-        used = network_runtime(self.network).with_open_set_orders(used)
-        unsettled = {place for guards in self.in_use() for place in guards.unsettled_sets}
-        causes = len(used) + len(unsettled)
-        if causes not in self.library_holes:
-            from .set_warnings import set_warnings  # slow to import
-
-            found = set_warnings(self.network, observed=used, unsettled=unsettled)
-            self.library_holes[causes] = [*found]
-        return self.library_holes[causes]
 
     def renewed(self) -> NetworkGuards:
         """Return new guards that keep the warnings, and accept the shared state as it is now."""

@@ -1,11 +1,19 @@
-"""Name the ways in which code iterates over a set, which decide whether the order can matter.
+"""Name the ways in which code reads the order of a set, which decide whether the order can matter.
 
-`set_usage.py` finds the `Usage` of a piece of code.
+`guards/set_slots.py` observes the `Read`, and `set_usage.py` finds the `Usage` in the source.
 """
 
 from __future__ import annotations
 
-from enum import Enum, Flag, auto
+from enum import Enum, IntEnum, auto
+
+
+class Read(IntEnum):
+    """What a read does with the members. native/set_reads.h has the same numbers."""
+
+    LOOP = 0  # takes them one by one, as `for`, `list` and `[*s]` do
+    POP = 1  # takes only the first
+    TEXT = 2  # shows them, as `repr` does
 
 
 class Usage(Enum):
@@ -14,15 +22,3 @@ class Usage(Enum):
     BROADCAST = auto()  # builds one (member, message) pair per member
     SENDING = auto()  # any other loop that only sends to its member, or only yields
     UNKNOWN = auto()
-
-
-class Iteration(Flag):
-    """How a line of code takes the members of a built-in set, as seen while the line runs."""
-
-    LOOP = auto()  # one by one, as `for`, `tuple` and `f(*s)` do
-    COPY = auto()  # as `list` and `sorted` do, which only the C extension can see
-    UNPACK = auto()  # as `[*s]` does, straight from the set's table
-    POP = auto()
-    # CANCEL and GATHER are combined with a flag above, and say what the members are used for.
-    CANCEL = auto()  # `for task in tasks: task.cancel()`
-    GATHER = auto()  # `await gather(*tasks)`, whose results are dropped

@@ -129,10 +129,11 @@ def with_built_orders(
             return type(result.error)
         return outcome_key((result[0], order.normalize(result[1], across_receivers=True)))
 
-    found = in_built_orders(call, key, seen, native, may_branch)
-    note_sampled(found.doubted)
-    if (guards := ACTIVE.value) is not None:
-        guards.unsettled_sets |= found.unsettled
+    guards = ACTIVE.value
+    assert guards is not None  # without guards, no built set is seen
+    found = in_built_orders(call, key, seen, native, may_branch, guards)
+    guards.sampled_sets |= found.doubted
+    guards.unsettled_sets |= found.unsettled
     outcomes = []
     for result in found.results:
         if isinstance(result, HandlerError):
@@ -289,15 +290,13 @@ def frozen_timers(node: Any) -> Any:
     """Return the result of `timers()`, which must be the same under every order of sets."""
     encoding = node_identity(node)
     guards = ACTIVE.value
-    timers = None
+    where = f"{type(node).__name__}.timers()"
     if guards is None or guards.add_input(encoding):
         guard = MutationGuard(node, ())
-        timers = listed_timers(node)
-        guard.verify(f"{type(node).__name__}.timers()")
-    if SET in encoding:  # call it on a view, in every order
-        where = f"{type(node).__name__}.timers()"
-        return single_result(where, partial(listed_timers, node_view(node)), timers_key)
-    return listed_timers(node) if timers is None else timers
+        listed_timers(node)
+        guard.verify(where)
+    view = node_view(node) if SET in encoding else node
+    return single_result(where, partial(listed_timers, view), timers_key)
 
 
 def listed_timers(node: Any) -> Any:

@@ -7,54 +7,65 @@ is run.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
+from functools import partial
 from math import prod
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.values.sets import MAX_PERMUTED
+from roamcheck.nodes.mutation import OrderGuards
 
 from .built_sets import BuiltOrders
 
-MAX_COMBINATIONS = 150  # of set orders per call; a set of four and a set of three give 144
-# Choices such as `choose` already make a handler run several times. If it runs more often than
-# this, no other set order is tried, since each order would repeat all those runs.
-MAX_OTHER_RUNS = 50
+MAX_COMBINATIONS = 150  # of set orders in a first attempt; sets of four and of three give 144
 MAX_RUNS = 1_000  # the total for one call, beyond which the combinations are sampled
+MAX_THOROUGH = 6  # the largest set whose orders fit into MAX_RUNS
 BROADCASTS = (Usage.BROADCAST, Usage.SENDING)
 
 
 class Reordering[T]:
-    """Runs `call` in many set orders and collects the results. Its exceptions propagate."""
+    """Runs `call` in many set orders and collects the results. Its exceptions propagate.
+
+    A first attempt has tight limits, since a sample suffices for most large sets. If it does not,
+    and `is_thorough`, a second attempt may make up to MAX_RUNS runs.
+    """
 
     def __init__(
         self,
         call: Callable[[BuiltOrders], Sequence[T]],
         key: Callable[[T], Hashable],
         sort_key: Callable[[Any], str],
+        is_thorough: bool,
         doubts_all: bool = False,
     ) -> None:
         self.call = call
         self.key = key
-        self.sort_key = sort_key
-        self.doubts_all = doubts_all
+        self.orders = partial(BuiltOrders, sort_key, doubts_all=doubts_all)
         self.results: dict[Hashable, T] = {}  # of all orders, by `key`
         self.answers: set[frozenset[Hashable]] = set()  # for each order, its results' keys
         self.loops: set[tuple[str, Usage, int]] = set()
         self.has_assumed = False
-        self.is_complete = self.try_orders()
+        self.is_sample = False  # whether the present attempt has met a set that is too large
+        self.is_complete = self.try_few_orders()
+        if is_thorough and not self.is_complete and (self.varies or self.unknown_places()):
+            self.is_complete = self.try_many_orders()
+
+    @property
+    def varies(self) -> bool:
+        return len(self.answers) > 1
 
     def run(self, choices: tuple[int, ...] = (), default: int = 0) -> BuiltOrders:
-        orders = BuiltOrders(self.sort_key, choices, default, self.doubts_all)
+        orders = self.orders(choices, default)
         found = [(self.key(result), result) for result in self.call(orders)]
         for key, result in found:
             self.results.setdefault(key, result)
         self.answers.add(frozenset(key for key, _ in found))
         self.loops |= orders.loops
         self.has_assumed |= orders.has_assumed
+        self.is_sample |= orders.is_sample
         return orders
 
-    def try_orders(self) -> bool:
+    def try_few_orders(self) -> bool:
         """Run the call in each combination of set orders. Return False if only a sample was run."""
         first = self.run()
         # Shortcut for loops that only send messages: try a reversed and a rotated order. If the
@@ -62,26 +73,53 @@ class Reordering[T]:
         if prod(first.widths) > 2 and self.only_broadcasts():
             self.run(default=1)
             self.run(default=2)
-            if len(self.answers) == 1 and self.only_broadcasts():
+            if not self.varies and self.only_broadcasts():
                 return True
-        limit = min(MAX_COMBINATIONS, MAX_RUNS // max(first.runs, 1))
-        if prod(first.widths) <= limit:
-            pending = [*first.alternatives()]
-            for choices in pending:  # the list grows during the loop
-                pending += self.run(choices).alternatives()
-                if len(pending) > limit:
-                    break
-            else:
-                return self.largest_size() <= MAX_PERMUTED
-        for number in range(min(self.largest_size(), MAX_COMBINATIONS)):
+        if self.try_alternatives(first, MAX_COMBINATIONS):
+            return not self.is_sample
+        largest = max((size for _, _, size in self.loops), default=0)
+        for number in range(min(largest, MAX_COMBINATIONS)):
             self.run(default=number + 1)
         return False
+
+    def try_many_orders(self) -> bool:
+        """Run every order if that fits into the limits. Otherwise keep the sample's results."""
+        sample = {**self.results}
+        self.orders = partial(self.orders, most_permuted=MAX_THOROUGH)
+        self.is_sample = False
+        first = self.run()
+        if not self.is_sample and self.try_alternatives(first, MAX_RUNS) and not self.is_sample:
+            return True
+        self.results = sample
+        return False
+
+    def try_alternatives(self, first: BuiltOrders, most_orders: int) -> bool:
+        """Run the orders other than `first`, and return whether they have fitted the limits."""
+        limit = min(most_orders, MAX_RUNS // max(first.runs, 1))
+        if prod(first.widths) > limit:
+            return False
+        pending = [*first.alternatives()]
+        for choices in pending:  # the list grows during the loop
+            pending += self.run(choices).alternatives()
+            # Each distinct answer is a branch of the search.
+            if len(pending) > limit or len(self.answers) > MAX_COMBINATIONS:
+                return False
+        return True
+
+    def has_missed(self, native: BuiltOrders) -> bool:
+        """Return whether no order has repeated a read of the first run, as if a cache answered."""
+        places = {place for place, _, _ in self.loops}
+        return self.is_complete and not native.own_places <= places
 
     def only_broadcasts(self) -> bool:
         return all(usage in BROADCASTS for _, usage, _ in self.loops)
 
-    def largest_size(self) -> int:
-        return max((size for _, _, size in self.loops), default=0)
+    def unknown_places(self) -> set[str]:
+        """Return the loops for which a sample proves too little.
+
+        For an aggregate such as `max`, or a broadcast, it would have shown any effect of order.
+        """
+        return {place for place, usage, _ in self.loops if usage is Usage.UNKNOWN}
 
 
 class Reordered[T](NamedTuple):
@@ -96,6 +134,7 @@ def in_built_orders[T](
     seen: BuiltOrders,
     native: Sequence[T],
     may_branch: bool,
+    guards: OrderGuards,
 ) -> Reordered[T]:
     """Return a call's results in all orders of its built sets, and the lines to warn about.
 
@@ -103,32 +142,47 @@ def in_built_orders[T](
     returns a handler's exception as one of its results, and no results if the handler defers.
     """
     places = {place for place, _, _ in seen.loops}
-    if seen.runs > MAX_OTHER_RUNS:
-        return Reordered(native, set(), places)
     given_up = Reordered(native, places, set())
+    if 2 * seen.runs > MAX_RUNS:  # each order repeats all the runs that other choices need
+        return given_up
+    reordering = partial(Reordering, key=key, sort_key=seen.sort_key)
+    is_thorough = not guards.samples_set_orders
     try:
-        tried = Reordering(call, key, seen.sort_key)
+        tried = reordering(call, is_thorough=is_thorough)
+        if tried.has_missed(seen):
+            call = partial(uncached, call, guards)
+            tried = reordering(call, is_thorough=is_thorough)
     except ModelError:
         return given_up
-    varies = len(tried.answers) > 1
-    if varies and (not may_branch or frozenset() in tried.answers):
+    if tried.has_missed(seen) or (
+        tried.varies and (not may_branch or frozenset() in tried.answers)
+    ):
         return given_up
     # Trying all orders should reproduce the first run's results (`native`). If one is missing, our
-    # iterator has changed the handler's behaviour, e.g. because the loop modifies the set.
+    # iterator has changed the handler's behaviour, e.g. because the node stores it.
     lost = [result for result in native if key(result) not in tried.results]
-    is_sample = varies and not tried.is_complete
+    is_sample = tried.varies and not tried.is_complete
     if lost and (not is_sample or any(isinstance(result, Exception) for result in lost)):
         return given_up
     results = [*tried.results.values()]
     widest = tried
-    if tried.has_assumed:
+    if tried.has_assumed and not is_sample:
         try:
-            widest = Reordering(call, key, seen.sort_key, doubts_all=True)
+            widest = reordering(call, is_thorough=is_thorough, doubts_all=True)
         except ModelError:
             return Reordered(results, places, set())
     if is_sample or not widest.answers <= tried.answers:
-        return Reordered(results, {place for place, _, _ in widest.loops | seen.loops}, set())
-    # If orders were only sampled, warn only of loops of an unknown kind. For an aggregate such as
-    # `max`, or a broadcast, the sample would have shown any effect of order.
-    unknown = {place for place, usage, _ in widest.loops if usage is Usage.UNKNOWN}
-    return Reordered(results, set(), set() if widest.is_complete else unknown)
+        return Reordered(results, {place for place, _, _ in widest.loops} | places, set())
+    return Reordered(results, set(), set() if widest.is_complete else widest.unknown_places())
+
+
+def uncached[T](call: Callable[[BuiltOrders], T], guards: OrderGuards, orders: BuiltOrders) -> T:
+    """Return `call(orders)`, while the user's cached functions compute their results anew.
+
+    Each real process has its own cache, so one order's result must not answer a later call.
+    """
+    guards.clear_caches()
+    try:
+        return call(orders)
+    finally:
+        guards.clear_caches()

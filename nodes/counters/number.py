@@ -29,7 +29,7 @@ type Point = tuple[str, int, int]  # family, tier, least value
 type Test = Callable[[Any, Any], Any]
 OPEN_HASH = 0x5EC_0DE  # arbitrary; all open Numbers share it, so that a table compares them
 # The checker's modules that put keys into the protocol's own sets and dicts.
-TABLE_BUILDERS = (".thawing", ".rewriting", ".sets", ".set_orders")
+TABLE_BUILDERS = (".thawing", ".rewriting", ".sets")
 
 
 class Formula(NamedTuple):

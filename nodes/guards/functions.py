@@ -33,7 +33,7 @@ from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import MUTABLE, SERIAL, is_standard, referent
-from roamcheck.nodes.values.set_order import AgreeingOrders, sample_warning
+from roamcheck.nodes.values.set_order import sample_warnings
 from roamcheck.nodes.warning_codes import CodedWarning
 
 from .external import only_varies, reads_clock, uses_files, uses_process
@@ -93,8 +93,7 @@ class FunctionGuards(Guards):
             self.history_advice = HISTORY_ADVICE
             self.import_time = None  # no warning of import-time values: properties are not deployed
         self.serials: set[str] = set()  # the serial numbers of objects seen by `add_input`
-        self.sampled_sets: set[str] = set()  # the places at which set orders were left out
-        self.deciding_sets: set[str] = set()  # where an order has changed a property's verdict
+        self.sampled_sets: set[str] = set()  # where set orders were left out, and order matters
         self.unsettled_sets: set[str] = set()  # where only some set orders ran, and agreed
         self.holes: dict[int, list[CodedWarning]] = {}  # cached by `len(self.executed)`
 
@@ -238,17 +237,15 @@ class FunctionGuards(Guards):
     def warnings(self) -> Iterator[CodedWarning]:
         """Yield a warning for what is on trial, and for what the profile hook cannot see."""
         yield from self.observed_warnings()
-        for place in sorted(self.sampled_sets):
-            warning = sample_warning([place])
-            has_agreed = self.may_remember and place not in self.deciding_sets
-            yield AgreeingOrders(warning.code, warning) if has_agreed else warning
+        yield from sample_warnings(self.sampled_sets, self.unsettled_sets)
+        yield from self.order_holes()
         if not self.shared.traits.is_predictable:
             yield from self.hidden_uses()
 
     def used_library_code(self) -> list[Compiled]:
         """Return the functions of large libraries that have run, or may have answered from a cache.
 
-        Code that can reach a library always runs under the profile hook, so no function is missed.
+        Code that can reach a library always runs under the hook, so no function is missed.
         """
         scanned = self.shared.scan.code
         ran = [scanned[key] for key in self.executed if key in scanned]

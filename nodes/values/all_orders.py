@@ -11,7 +11,15 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from .identity import MUTABLE, SET, identity, memoize, node_identity
-from .set_order import MAX_CACHED_VIEWS, Enumeration, Schedule, convert_sets, order_error
+from .set_order import (
+    MAX_CACHED_VIEWS,
+    Built,
+    Enumeration,
+    Schedule,
+    convert_sets,
+    explores_built_sets,
+    order_error,
+)
 from .sets import CHOICE_SETS, PLAIN_SETS
 
 
@@ -34,14 +42,16 @@ class Orders[T](NamedTuple):
 
 
 def try_orders[T](
-    call: Callable[[], T], is_broadcast: Callable[[list[T]], bool] | None = None
+    call: Callable[[], T],
+    is_broadcast: Callable[[list[T]], bool] | None = None,
+    built: Built = Built.UNHEARD,
 ) -> Orders[T]:
     """Return the results of `call` under all set orders, or a sample if there are over MAX_ORDERS.
 
     Only three orders are tried if the loops just send one message to each member, and
     `is_broadcast` confirms this from the three results.
     """
-    first = Schedule()
+    first = Schedule(built=built)
     results = [first.run(call)]
     if not first.widths:  # no order had to be chosen
         return Orders(results, True, set())
@@ -49,7 +59,7 @@ def try_orders[T](
     # Try two more orders to confirm a broadcast. With at most two choices, trying all orders is
     # just as cheap.
     if is_broadcast and first.only_broadcasts() and len(first.widths) > 2:
-        probes = [Schedule(is_reversed=True), Schedule(rotation=1)]
+        probes = [first.variant(is_reversed=True), first.variant(rotation=1)]
         results += [probe.run(call) for probe in probes]
         if all(probe.only_broadcasts() for probe in probes) and is_broadcast(results):
             return Orders(results, True, enumeration.places())
@@ -57,7 +67,7 @@ def try_orders[T](
     # Two equal sets may iterate differently, so try independent orders too. These results come
     # last, because stored traces refer to results by position.
     if enumeration.met_equal_sets():
-        results += results_in_any_order(call, Schedule(separates_equal=True))
+        results += results_in_any_order(call, Schedule(separates_equal=True, built=built))
     return Orders(results, enumeration.is_complete, enumeration.places())
 
 
@@ -71,12 +81,12 @@ def results_in_any_order[T](call: Callable[[], T], first: Schedule) -> Iterator[
 def call_order_free[T](
     where: str, function: Callable[[Any], T], value: Any, key: Callable[[T], Hashable]
 ) -> T:
-    """Return `function(value)`, after trying it under the iteration orders of the sets in `value`.
+    """Return `function(value)`, after trying it under the orders of the sets that it reads.
 
     Raises ModelError, naming the call `where`, if `key(result)` differs between the orders.
     """
     if SET not in identity(value):
-        return function(value)
+        return single_result(where, partial(function, value), key)
     call = partial(function, convert_sets(value, CHOICE_SETS))
     result: T = convert_sets(single_result(where, call, key), PLAIN_SETS)
     return result
@@ -84,7 +94,9 @@ def call_order_free[T](
 
 def single_result[T](where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
     """Return the result of `call`. Raises ModelError if `key(result)` depends on a set's order."""
-    results = try_orders(call).results
+    results = try_orders(
+        call, built=Built.NUMBERS if explores_built_sets() else Built.UNHEARD
+    ).results
     if results[1:] and len({*map(key, results)}) > 1:
         raise order_error(where, "but must have a single result")
     return results[0]

@@ -7,12 +7,16 @@ each schedule, in depth-first order. Stored traces number the results in that or
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Hashable, Iterator, Mapping, Set
+from enum import IntEnum, auto
+from itertools import islice
+from math import prod
+from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.analysis.origins import format_places
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.guards.set_slots import heard
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.support.class_caches import on_forget
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_dataclass_type
@@ -27,11 +31,21 @@ from .identity import (
     is_standard,
     node_identity,
 )
-from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders
+from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders, has_fixed_hash, may_recur, place_of
 
 MAX_ORDERS = 120  # all orders of five members
+MAX_PROPERTY_ORDERS = 1_000  # of six; unlike a handler's, these orders add no states
 MAX_CACHED_VIEWS = 10_000
 SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else use a list"
+
+
+class Built(IntEnum):
+    """What a `Schedule` does with built sets. Each value includes the earlier ones."""
+
+    UNHEARD = auto()  # a handler's built sets have their own listener
+    NOTED = auto()  # they keep Python's order, and their reads are recorded
+    ORDERED = auto()  # they are ordered as views are, unless their members are numbers
+    NUMBERS = auto()  # those are ordered too
 
 
 class Schedule(SetOrders):
@@ -50,6 +64,7 @@ class Schedule(SetOrders):
         is_reversed: bool = False,
         separates_equal: bool = False,
         is_property: bool = False,
+        built: Built = Built.UNHEARD,
     ) -> None:
         super().__init__()
         self.choices = choices
@@ -57,6 +72,9 @@ class Schedule(SetOrders):
         self.is_reversed = is_reversed
         self.separates_equal = separates_equal
         self.is_property = is_property
+        self.built = built
+        self.spared = False  # whether a higher value of `built` would order more sets
+        self.own_places: set[str] = set()  # where the user's own frames have read the spared sets
         self.widths: list[int] = []  # the number of options at each choice
         # Maps the address of a derived set, such as `a | b`, to that set and the address of the
         # input set that it came from.
@@ -64,12 +82,23 @@ class Schedule(SetOrders):
         self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
 
     def run[T](self, call: Callable[[], T]) -> T:
-        """Return `call()`, during which all views iterate as this schedule says."""
+        """Return `call()`, during which sets iterate as this schedule says."""
         token = ORDERS.set(self)
         try:
-            return call()
+            return call() if self.built is Built.UNHEARD else heard(self.hear, call)
         finally:
             ORDERS.reset(token)
+
+    def ordered(
+        self, source: Any, members: list[Any], usage: Usage, frame: FrameType
+    ) -> Iterator[Any] | None:
+        are_numbers = all(map(has_fixed_hash, members))
+        if self.built >= (Built.NUMBERS if are_numbers else Built.ORDERED):
+            return super().ordered(source, members, usage, frame)
+        self.spared = True
+        if not are_numbers and may_recur(frame):
+            self.own_places.add(place_of(frame))
+        return None
 
     def pick_order(self, count: int) -> int:
         position = len(self.widths)
@@ -100,8 +129,9 @@ class Schedule(SetOrders):
         return all(usage is Usage.BROADCAST for _, usage, _ in self.loops)
 
     def variant(self, choices: tuple[int, ...] = (), **keywords: Any) -> Schedule:
-        """Return a new schedule with other choices, keeping `separates_equal` and `is_property`."""
-        return Schedule(
+        """Return a schedule like this one, with other choices."""
+        keywords.setdefault("built", Built.ORDERED if self.built is Built.NOTED else self.built)
+        return type(self)(
             choices, separates_equal=self.separates_equal, is_property=self.is_property, **keywords
         )
 
@@ -118,18 +148,19 @@ class Schedule(SetOrders):
 class Enumeration:
     """An iterable of the schedules that follow `first`. Run each before taking the next.
 
-    If there are more than MAX_ORDERS, only a sample is yielded, and `is_complete` stays false.
+    If there are more than `limit`, only a sample is yielded, and `is_complete` stays false.
     """
 
-    def __init__(self, first: Schedule) -> None:
+    def __init__(self, first: Schedule, limit: int = MAX_ORDERS) -> None:
         self.schedules = [first]
+        self.limit = limit
         self.is_complete = False
 
     def __iter__(self) -> Iterator[Schedule]:
         first = self.schedules[0]
         size = max(first.widths, default=0)  # of the largest set that was iterated
         while (schedule := self.schedules[-1].successor()) is not None:
-            if len(self.schedules) > max(MAX_ORDERS, size):
+            if len(self.schedules) > max(self.limit, size):
                 break
             self.schedules.append(schedule)
             yield schedule
@@ -143,7 +174,7 @@ class Enumeration:
                 yield self.schedules[-1]
         # Warn of untried orders only for loops of unknown effect. If a call like `max` or a
         # broadcast depends on the order, the sampled orders already reveal that.
-        note_sampled(self.places({Usage.UNKNOWN}))
+        note_unsettled(self.places({Usage.UNKNOWN}))
 
     def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
         """Return "file:line" of the loops that needed a set order, filtered by `usages`."""
@@ -155,22 +186,40 @@ class Enumeration:
 
 
 class AgreeingOrders(CodedWarning):
-    """A warning that some set orders were not tried, though all tried orders gave one verdict."""
+    """A warning that some set orders were not tried, though all tried orders gave one result.
+
+    A hunt drops it, since a hunt only samples anyway.
+    """
 
 
-SOME_ORDERS = CodedWarning(
-    Code.SET_ORDER,
-    "a set is iterated at {}, and only some of its orders were tried; " + SORT_OR_LIST,
-)
+def sample_warnings(doubted: Set[str], unsettled: Set[str]) -> Iterator[CodedWarning]:
+    """Yield a warning for each "file:line" at which only some orders of a set were tried.
 
-
-def sample_warning(places: Iterable[str]) -> CodedWarning:
-    return SOME_ORDERS.reworded(SOME_ORDERS.format(format_places(sorted(places))))
+    At the `doubted` places the order has changed a result. One warning for all places would have a
+    text that depends on which states or seeds came first.
+    """
+    for place in sorted({*doubted, *unsettled}):
+        kind = CodedWarning if place in doubted else AgreeingOrders
+        text = f"a set is iterated at {place}, and only some of its orders were tried; "
+        if "/" in place:  # only a library's file is named with its folder
+            yield kind(Code.LIBRARY_SET_ORDER, text + "check a model in which the set is smaller")
+        else:
+            yield kind(Code.SET_ORDER, text + SORT_OR_LIST)
 
 
 def note_sampled(places: set[str]) -> None:
     if (guards := ACTIVE.value) is not None:
         guards.sampled_sets |= places
+
+
+def note_unsettled(places: set[str]) -> None:
+    if (guards := ACTIVE.value) is not None:
+        guards.unsettled_sets |= places
+
+
+def explores_built_sets() -> bool:
+    """Return whether the running call's built sets are reordered, as all but old traces need."""
+    return (guards := ACTIVE.value) is None or guards.explores_built_sets
 
 
 def convert_sets(value: Any, target: Mapping[type, type], is_node: bool = False) -> Any:
@@ -239,19 +288,37 @@ def decisive_result[T](call: Callable[[], T], seeks_true: bool | None) -> T:
     * True: return True.
     * False: return a result other than True.
     * None: return the first result, and record a warning.
+
+    A built set of numbers has one order for each way to build it. So if only another order of such
+    a set changes the result, that is a warning too.
     """
-    first = Schedule(separates_equal=True, is_property=True)
-    result = first.run(call)
-    if first.widths and (result is True) is not seeks_true:
+    native = Schedule(separates_equal=True, is_property=True, built=Built.NOTED)
+    result = native.run(call)
+    if not (native.widths or native.spared) or (result is True) is seeks_true:
+        return result
+
+    def dissent(first: Schedule) -> tuple[Enumeration, list[T]]:
+        """Run the orders from `first` on. Return them, and the first opposite result if any."""
         enumeration = Enumeration(first)
-        for schedule in enumeration:
-            if ((other := schedule.run(call)) is True) is not (result is True):
-                if (guards := ACTIVE.value) is not None:
-                    guards.deciding_sets |= enumeration.places()
-                if seeks_true is not None:
-                    return other
-                note_sampled(enumeration.places())
-                break
+        if first is not native and ((other := first.run(call)) is True) is not (result is True):
+            return enumeration, [other]
+        if prod(first.widths) <= MAX_PROPERTY_ORDERS and enumeration.places({Usage.UNKNOWN}):
+            guards = ACTIVE.value
+            enumeration.limit = (
+                MAX_ORDERS if guards and guards.samples_set_orders else MAX_PROPERTY_ORDERS
+            )
+        others = (schedule.run(call) for schedule in enumeration)
+        return enumeration, [*islice((r for r in others if (r is True) is not (result is True)), 1)]
+
+    orders, opposite = dissent(native.variant() if native.spared else native)
+    if opposite and seeks_true is not None:
+        return opposite[0]
+    if not opposite and orders.is_complete:
+        note_sampled(native.own_places - orders.places())  # a cache has answered the reruns
+    if not opposite and any(each.spared for each in orders.schedules):
+        orders, opposite = dissent(native.variant(built=Built.NUMBERS))
+    if opposite:
+        note_sampled(orders.places())
     return result
 
 

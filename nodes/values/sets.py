@@ -8,8 +8,9 @@ runs.
 In a handler of a `Node` subclass, the order is a nondeterministic choice (`TapedOrders`). Other
 code is called once per order (`all_orders.py`).
 
-Sets that the user's code builds itself are not views. `nodes/calls/built_sets.py` tries their
-orders in handlers, and `nodes/guards/sets/flow.py` finds the places that need a warning.
+Any other set is *built*: a global, a subclass's instance, or one that the running code has made.
+`guards/set_slots.py` observes its reads. In a handler, `calls/built_sets.py` then tries its orders.
+In other code, `SetOrders.hear` treats it as a view.
 """
 
 from __future__ import annotations
@@ -22,8 +23,9 @@ from functools import cache
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.analysis.origins import location, origin_of
-from roamcheck.nodes.analysis.usage import Usage
+from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.analysis.usage import Read, Usage
+from roamcheck.nodes.guards.set_slots import chosen_order, plain_iterator
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.support.per_thread import PerThread
 
@@ -32,6 +34,8 @@ from .identity import encoders, identity
 # The largest set that a `Node`'s handler tries in every order. A larger set is tried only in each
 # rotation and in reverse.
 MAX_PERMUTED = 4
+SMALLEST_TABLE = 8  # CPython's PySet_MINSIZE
+TABLE_ENTRY = 2 * tuple.__itemsize__  # the bytes of a member's address and hash
 DERIVING_METHODS = (
     *("union", "intersection", "difference", "symmetric_difference", "copy"),
     *(f"__{side}{operator}__" for side in ("", "r") for operator in ("or", "and", "sub", "xor")),
@@ -68,24 +72,46 @@ class SetOrders(ABC):
     def on_derived(self, result: Any, source: Any) -> None:  # noqa: B027  # optional
         """Record that the set `result` was computed from the set `source`."""
 
-    def iterate(
-        self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
-    ) -> Iterator[Any]:
-        """Return an iterator over `members`, the content of the set `source`.
+    def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
+        """Order a built set as a view is ordered. This is a `SetListener`."""
+        if not works_for_model(frame):
+            return None
+        members = [*plain_iterator(source)]
+        if has_one_order(source, members):
+            return None
+        usage = usage_of(frame, members, read, self.is_property)
+        return None if usage is Usage.FREE else self.ordered(source, members, usage, frame)
 
-        `is_loop` says that the frame `caller` iterates directly, and not through `pop` or `repr`.
-        If that code cannot observe the order, as in `sorted(source)`, no choice is made.
+    def iterate(self, view: Any, frame: FrameType, read: Read) -> Iterator[Any]:
+        """Return an iterator over a view that `frame` reads.
+
+        If that code cannot observe the order, as in `sorted(view)`, no choice is made.
         """
+        members = self.in_sorted_order([*plain_iterator(view)])
+        usage = usage_of(frame, members, read, self.is_property)
+        return iter(members) if usage is Usage.FREE else self.choosing(view, members, usage, frame)
+
+    def in_sorted_order(self, members: list[Any]) -> list[Any]:
         kinds = {*map(type, members)}
         # Only ints alone or strings alone are sure to be comparable; others need a key.
-        members.sort(key=None if kinds in ({int}, {str}) else self.sort_key)
-        usage = Usage.UNKNOWN
-        if is_loop:
-            usage = set_usage().usage_in(caller, members, self.is_property)
-        if usage is Usage.FREE:
-            return iter(members)
+        return sorted(members, key=None if kinds in ({int}, {str}) else self.sort_key)
+
+    def ordered(
+        self, source: Any, members: list[Any], usage: Usage, frame: FrameType
+    ) -> Iterator[Any] | None:
+        """Return an iterator over a built set whose order may matter, or None for Python's."""
+        reader = reading_node(frame) if self.is_property else 0
+        return self.choosing(source, self.in_sorted_order(members), usage, frame, reader)
+
+    def choosing(
+        self, source: Any, members: list[Any], usage: Usage, caller: FrameType, reader: int = 0
+    ) -> Iterator[Any]:
+        """Return an iterator that chooses the order of `members`, the sorted content of a set.
+
+        The set has another order for each `reader`.
+        """
         self.loops.add((place_of(caller), usage, len(members)))
-        key = self.key(source, members)
+        key = self.key(source, members), reader
         if key not in self.orders:  # the entry keeps `source` alive, so its address is not reused
             self.orders[key] = source, *self.arrange(members)
         return SetIterator(source, *self.orders[key][1:])
@@ -95,7 +121,7 @@ ORDERS = PerThread[SetOrders]()
 
 
 class SetIterator:
-    """An iterator over a view, which chooses each member only when it is needed.
+    """An iterator over a set, which chooses each member only when it is needed.
 
     All iterators over `source` share the lists `chosen` and `rest`, and so agree on the order. A
     node may store an iterator, as in `cycle(peers)`. So it is plain data, and asks the `SetOrders`
@@ -152,6 +178,77 @@ def set_usage() -> Any:
     return module
 
 
+def usage_of(frame: FrameType, members: list[Any], read: int, is_property: bool = False) -> Usage:
+    """Classify a read that `frame` is making of a set with these members."""
+    if read == Read.LOOP:
+        usage: Usage = set_usage().usage_in(frame, members, is_property)
+        return usage
+    is_shown = read == Read.TEXT and set_usage().is_only_displayed(frame)
+    return Usage.FREE if is_shown else Usage.UNKNOWN
+
+
+def works_for_model(frame: FrameType) -> bool:
+    """Return whether a frame runs code under test, or a helper on its behalf.
+
+    The helpers are the standard library and `Node.broadcast`.
+    """
+    while (origin := origin_of(frame.f_globals)) is not Origin.USER and frame.f_back:
+        if origin is not Origin.STANDARD and frame.f_code.co_qualname != "Node.broadcast":
+            break
+        if frame.f_globals.get("__name__") == "abc":  # `isinstance` goes through a set of classes
+            return False
+        frame = frame.f_back
+    return origin.is_checked
+
+
+def reading_node(frame: FrameType) -> int:
+    """Return the address of the object whose method a property has called, or else 0.
+
+    In `a.leader() == b.leader()`, the nodes stand for two processes. A global set that both read
+    may have another order in each.
+    """
+    address = 0
+    while frame.f_back and origin_of(frame.f_globals) is not Origin.CHECKER:
+        if frame.f_code.co_varnames[:1] == ("self",) and origin_of(frame.f_globals).is_checked:
+            address = id(frame.f_locals.get("self"))
+        frame = frame.f_back
+    return address
+
+
+def may_recur(frame: FrameType) -> bool:
+    """Return whether a rerun must repeat a read in this frame, unless the user caches its result.
+
+    Libraries and imports do much of their work only once, with results that ignore the order.
+    """
+    if origin_of(frame.f_globals) is not Origin.USER:
+        return False
+    while frame.f_back and origin_of(frame.f_globals) is not Origin.CHECKER:
+        if frame.f_code.co_name == "<module>":
+            return False
+        frame = frame.f_back
+    return True
+
+
+def has_fixed_hash(value: object) -> bool:
+    """Return whether a value's hash is the same in every process, as that of a number is."""
+    if isinstance(value, tuple):
+        return all(map(has_fixed_hash, value))
+    return type(value) in (int, bool, float)
+
+
+def has_one_order(source: Any, members: list[Any]) -> bool:
+    """Return whether a built set has Python's present order in every real run.
+
+    Numbers have fixed places in the set's table. Their order depends on the order of insertion only
+    if two want the same place. A subclass's instance may be stored in a node, whose copy does not
+    keep the table's size.
+    """
+    if type(source) not in (set, frozenset) or not all(map(has_fixed_hash, members)):
+        return False
+    size = (source.__sizeof__() - set.__basicsize__) // TABLE_ENTRY or SMALLEST_TABLE
+    return len({hash(member) % size for member in members}) == len(members)
+
+
 def place_of(frame: FrameType) -> str:
     """Return "file:line" of the innermost code under test, which may have called `frame`."""
     while frame.f_back and not (
@@ -164,16 +261,18 @@ def place_of(frame: FrameType) -> str:
 def view_class(base: Any) -> Any:
     """Return a subclass of set or frozenset that iterates as the current call chooses."""
 
-    def members_of(self: Any, is_loop: bool = True) -> Any:
-        """Return an iterator in the order that the current `SetOrders` chooses, if there is one."""
-        if len(self) < 2 or (orders := ORDERS.value) is None:
-            return base.__iter__(self)
-        caller = sys._getframe(1 if is_loop else 2)
+    def members_of(self: Any, read: Read = Read.LOOP) -> Any:
+        """Return an iterator in the order that the current `SetOrders` or listener chooses."""
+        if len(self) < 2:
+            return plain_iterator(self)
+        caller = sys._getframe(1 if read is Read.LOOP else 2)
+        if (orders := ORDERS.value) is None:
+            return chosen_order(self, caller, read) or plain_iterator(self)
         # `iterate` reads the caller's source file, which must not count as the handler's I/O.
-        return untraced(orders.iterate, self, [*base.__iter__(self)], caller, is_loop)
+        return untraced(orders.iterate, self, caller, read)
 
     def pop(self: Any) -> Any:
-        for member in members_of(self, is_loop=False):
+        for member in members_of(self, Read.POP):
             self.remove(member)
             return member
         return base.pop(self)  # raises KeyError
@@ -194,11 +293,10 @@ def view_class(base: Any) -> Any:
 
     def text(self: Any) -> str:
         """Return the set's `repr`: sorted if it is only displayed, and else in the chosen order."""
-        orders = ORDERS.value
-        if orders is None or untraced(untraced(set_usage).is_only_displayed, sys._getframe(1)):
-            parts = sorted(map(repr, base.__iter__(self)))
-        else:
-            parts = [*map(repr, members_of(self, is_loop=False))]
+        members = members_of(self, Read.TEXT)
+        parts = (
+            [*map(repr, members)] if type(members) is SetIterator else sorted(map(repr, members))
+        )
         inside = f"{{{', '.join(parts)}}}" if self else ""
         return inside if base is set and self else f"{base.__name__}({inside})"
 
@@ -206,7 +304,7 @@ def view_class(base: Any) -> Any:
     namespace |= {
         "__iter__": members_of,
         "__reduce__": lambda self: (base, ([*self],)),
-        "__deepcopy__": lambda self, memo: kind(deepcopy([*base.__iter__(self)], memo)),
+        "__deepcopy__": lambda self, memo: kind(deepcopy([*plain_iterator(self)], memo)),
         "__copy__": lambda self: kind(self),
         "__repr__": text,
         "__slots__": (),

@@ -6,10 +6,15 @@ from collections.abc import Callable, Iterator, Sequence
 from random import Random
 
 from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, Step, fire
+from roamcheck.nodes.errors import RoamcheckError
 
 
 class Unrepeatable(Exception):
     """The run cannot go on, for example because replaying a node's inputs gave another result."""
+
+
+class NeedsGuards(RoamcheckError):
+    """A hunt's run must be repeated under the guards. The message says why."""
 
 
 class Executor:

@@ -20,7 +20,6 @@ from roamcheck.checker.counterexamples.traces.stored.recording import RecordedSt
 from roamcheck.checker.counterexamples.traces.trace import Presenter, Trace, TraceStep, with_times
 from roamcheck.checker.counterexamples.traces.widened import in_real_time
 from roamcheck.checker.counterexamples.wording.display import display_violation
-from roamcheck.checker.support.options import NUMBERED_STEPS
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.interface import Disabled, Model, State
 from roamcheck.nodes.errors import ReplayMismatch
@@ -72,9 +71,7 @@ def replay_in(system: System, recording: Recording, model: Model) -> Trace:
     try:
         return replay_as_labelled(system, recording, model)
     except ReplayMismatch as error:
-        is_long_sample = recording.header.seed is not None and len(recording.steps) > NUMBERED_STEPS
-        may_relabel = recording.is_followed_portably or is_long_sample or recording.secrets
-        attempts = [(recording, "")] if may_relabel else []
+        attempts = [(recording, "")]
         if corrected := recording.general_correction():
             attempts.append(corrected)
         for attempt, correction in attempts:
@@ -94,8 +91,9 @@ def relabellings(
     """Yield copies of the recording with their step labels renumbered to fit `model`.
 
     In a label, `way` numbers a handler's outcomes, and `which` an unordered channel's messages.
-    These numbers depend on the Python version. So a depth-first search finds each path with the
-    recorded actions and digests. Several steps may match one digest, so the search backtracks.
+    These numbers depend on the Python version, and on which orders of sets the release explores. So
+    a depth-first search finds each path with the recorded actions and digests.
+    Several steps may match one digest, so the search backtracks.
 
     `is_lenient` means that some digests are not compared. The search is then bounded, and changes
     only `way` and `which`.

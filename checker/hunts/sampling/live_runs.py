@@ -33,8 +33,8 @@ from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.support.options import COMPARED_STATES, SamplingOptions
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Unknown
-from roamcheck.model.compiler.set_warnings import set_warnings
 from roamcheck.model.interface import Model, State
+from roamcheck.nodes.calls.built_sets import LiveOrders
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 from roamcheck.nodes.runtime import Runtime
 
@@ -165,18 +165,14 @@ def fails_to_start(model: Model) -> bool:
 def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bool:
     """Return whether the handlers can safely run on live objects, without the guards.
 
-    They cannot if they depend on a set's iteration order: only the graph tries other orders, and
-    gives the same runs under every hash seed.
+    The caller must still listen for reads of a set's order.
     """
     shared = classes.guards.shared
     traits = shared.traits.with_served_clocks() if serves_clocks else shared.traits
     if not traits.is_predictable or shared.harmless:
         return False
-    if any(stubs.patches for stubs in classes.stubs.values()):
-        return False
-    initial = dict.fromkeys(s for states in classes.initial_states for s in states.values())
-    nodes = [state.restore() for state in initial]
-    return not any(set_warnings(classes.network, nodes, shared.scan, keeps_sets=True))
+    has_stubs = any(stubs.patches for stubs in classes.stubs.values())
+    return not has_stubs and not classes.guards.order_holes()
 
 
 class LiveRuns(ABC):
@@ -324,6 +320,17 @@ class PlainRuns(LiveRuns):
         )
         self.builder = builder
         self.followed = 0  # the number of runs repeated on the graph
+
+    def walk(self, seed: int, weigh: Weigh) -> Walk:
+        """Execute a run. Raises NeedsGraph if it reads a set's order.
+
+        Only the graph tries other orders, and gives the same runs under every hash seed.
+        """
+        seen = LiveOrders(repr)
+        walk = seen.run(super().walk, seed, weigh)
+        if seen.loops:
+            raise NeedsGraph
+        return walk
 
     def make_observer(self) -> Observer:
         return Observer(self.executor, self.sampler.pending_properties())

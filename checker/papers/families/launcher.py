@@ -39,6 +39,8 @@ class Launcher:
         with self.system.imports():
             self.layout = self.system.new_layout()
         self.guards: FunctionGuards | None = getattr(self.layout.algorithms, "guards", None)
+        if self.guards is not None:
+            self.guards.samples_set_orders = True
         self.rules = StepRules(self.layout)
         applicable = [name for name in config.properties if not config.not_applicable(name)]
         self.checks = Checks(self.layout, applicable)

@@ -26,7 +26,6 @@ from roamcheck.nodes.recording import untraced
 from roamcheck.spec.copying import replace
 
 COPYING = (tuple, list, set, frozenset, sorted, reversed)
-SORTED_SETS = "roamcheck.checker.papers.variants.set_orders"
 
 
 def calling_frame() -> FrameType:
@@ -38,14 +37,8 @@ def calling_frame() -> FrameType:
 
 
 def acts_for_caller(frame: FrameType) -> bool:
-    """Return whether a frame runs helper code: a generated dataclass method, or SORTED_SETS.
-
-    What a helper does is attributed to its caller.
-    """
-    code = frame.f_code
-    if code.co_filename == "<string>" and code.co_name.startswith("__"):
-        return True
-    return frame.f_globals.get("__name__") == SORTED_SETS
+    """Return whether a frame runs a generated dataclass method, which acts for its caller."""
+    return frame.f_code.co_filename == "<string>" and frame.f_code.co_name.startswith("__")
 
 
 def is_bundled(frame: FrameType) -> bool:

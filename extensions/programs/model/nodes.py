@@ -48,7 +48,6 @@ from roamcheck.programs.sqlite.threads import AIOSQLITE_STUBS
 
 if TYPE_CHECKING:
     from roamcheck.checker.core.networks.builder import NetworkBuilder
-    from roamcheck.nodes.guards.holes import Scope
 
 LIBRARY_STUBS = {
     "anyio": ANYIO_STUBS,
@@ -202,17 +201,6 @@ class ProgramNodes(ClassNodes):
 
             # Clocks advance by the model's tick, which divides the latency and all known durations.
             self.precision.tick = exact_scale(self.network, learned).tick
-
-    @override
-    def order_scope(self) -> Scope:
-        """Return the rule for which loops over sets get the warning that one order was checked.
-
-        If all nodes are programs, loops in libraries get no warning. The verdict states an
-        assumption instead.
-        """
-        from .set_scope import set_scope  # slow to import
-
-        return set_scope(self.network, self.references, self.guards.shared.scan)
 
     @override
     def argument_guard(self, blueprint: Blueprint) -> ArgumentGuard | None:

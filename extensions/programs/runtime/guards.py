@@ -48,6 +48,7 @@ from .sockets.endpoint import REAL_MEMBERS
 
 if TYPE_CHECKING:
     from roamcheck.nodes.guards.holes import Scope
+    from roamcheck.nodes.guards.order_holes import OrderRules
 
 # The advice to give for each forbidden function, keyed by the name that the profile hook reports.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
@@ -176,9 +177,16 @@ class ProgramGuards(Guards):
         If all nodes are programs, it omits warnings about what is simulated for them, such as
         `os.environ`.
         """
-        from .holes import MixedScope, ProgramScope  # slow to import
+        from .holes import ProgramScope  # slow to import
 
-        return ProgramScope() if self.has_only_programs else MixedScope()
+        return ProgramScope() if self.has_only_programs else super().hole_scope()
+
+    @property
+    @override
+    def order_rules(self) -> OrderRules:
+        from .holes import ProgramRules  # slow to import
+
+        return ProgramRules(has_views=False) if self.has_only_programs else super().order_rules
 
     @override
     def progress(self) -> object:
@@ -186,10 +194,7 @@ class ProgramGuards(Guards):
 
         With only programs it always changes, since their warnings depend on what steps have read.
         """
-        if self.has_only_programs:
-            return object()
-        references: Any = self.shared.references
-        return super().progress(), references.hashes.watch.progress()
+        return object() if self.has_only_programs else super().progress()
 
     @override
     def admit(self, watch: Watch, path: str) -> bool:

@@ -2,7 +2,7 @@
 
 Objects such as stream writers are hashed by their addresses, which differ from copy to copy. So the
 objects that a program creates get the hash 0 instead. Their order then depends only on how the set
-was built. Only that order is explored, and the verdict says so.
+was built. `set_orders.py` explores the other orders, from that one on.
 
 During a step, the object's class is patched to return 0. The patch is then removed, but the object
 must keep its hash. So between steps the object belongs to a *twin*: a subclass that adds only the
@@ -35,13 +35,12 @@ from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .frames import is_program_code, is_users, line_of
-from .set_watch import SetWatch
 
 BASE_TYPE, HAS_GC = 1 << 10, 1 << 14  # CPython's Py_TPFLAGS_BASETYPE and Py_TPFLAGS_HAVE_GC
 UNSET = object()
 ASYNCIO_SHIELD = Shield([(asyncio, "Future"), (asyncio, "Task")])
 DEFAULT_NAMES = ("Task", "")  # from `create_task`, and from `Task(...)`
-ONE_ORDER = "only one iteration order of each set is tried"
+ONE_ORDER = "only one iteration order of each set is tried in libraries"
 ALREADY_DONE = (
     "{name} passes several finished tasks to asyncio.as_completed at {line}, which returns them in"
     " any order, but only one is checked; use asyncio.wait, or iterate over a list"
@@ -130,7 +129,6 @@ class ConstantHashes:
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
         self.current: Objects = {}  # the entry of `created` for the running loop
         self.has_met_order = False  # whether a set has had several members; the verdict says so
-        self.watch = SetWatch()
         self.has_loose_order = False  # whether a set's order may have depended on addresses
         self.add(asyncio.StreamWriter)  # always patched, even for sets that last less than a step
 
@@ -222,8 +220,7 @@ class ConstantHashes:
             ASYNCIO_SHIELD.put_up()
             vars(asyncio).update(Future=Future, Task=Task)
             reassign(created, self.originals)
-            with self.watch.applied():
-                yield
+            yield
         finally:
             reassign(created, self.twins)
             vars(asyncio).update(Future=futures[0], Task=futures[1])

@@ -14,11 +14,11 @@ from random import Random
 from statistics import fmean
 from typing import Any
 
+from roamcheck.checker.core.live.executor import NeedsGuards
 from roamcheck.checker.families.networks.settings import NetworkHunt
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
-from roamcheck.checker.hunts.networks.execution.watching import NeedsGuards
 from roamcheck.checker.hunts.networks.runs import MAX_STEPS, ON_REST
 from roamcheck.checker.hunts.networks.scheduler.rounds import Rounds
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION

@@ -1,73 +1,44 @@
 """Decide whether random runs must call handlers in the slow, guarded way, and tell the user why.
 
-Handlers normally change ordinary node objects in place. If that may be unsound, as when the order
-of a set matters, they run on copies under the guards. The reason names the line that the user could
+Handlers normally change ordinary node objects in place. If that may be unsound, as when a node
+may change its class, they run on copies under the guards. The reason names what the user could
 change.
 """
 
 from __future__ import annotations
 
 import dis
-from collections.abc import Iterator
 
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.guards import NetworkGuards
-from roamcheck.model.compiler.set_warnings import set_warnings
 from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.bytecode import assigned_attributes
 from roamcheck.nodes.analysis.origins import location
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.guards import holes
 from roamcheck.nodes.guards.determinism import is_generated, is_predictable, is_pure_builtin
 from roamcheck.nodes.guards.reachability import Scan
-from roamcheck.nodes.warning_codes import CodedWarning
+from roamcheck.nodes.warning_codes import Code
 
-CAUSES: dict[str, str] = {
-    holes.OWN_SET: "a set may be iterated at {}",
-    holes.LIBRARY_SET: "a library may iterate over a set at {}",
-    holes.HASH: "hash() is used at {}",
-    holes.UNREAD: "there is too much code behind {} to search it for sets",
-    holes.EXACT_TYPE: "a type is compared with set or frozenset at {}",
+CAUSES = {
+    Code.SET_TYPE: "a type is compared with set or frozenset",
+    Code.SET_ORDER: "only the C extension observes every read of a set",
 }
 
 
-def why_guarded(
-    network: Network, guards: NetworkGuards, classes: ClassNodes | None, is_cleared: bool
-) -> str | None:
-    """Return why the handlers need the guards, or None.
-
-    `is_cleared` means that the node classes are already known to be deterministic.
-    """
+def why_guarded(network: Network, guards: NetworkGuards, classes: ClassNodes | None) -> str | None:
+    """Return why the handlers need the guards, or None."""
     if network.harmless:
         return f"the model declares {min(network.harmless)} harmless"
     nodes = [node for each in network.initial_nodes() for node in each.values()]
     has_frozen = not all(isinstance(node, Blueprint) for node in nodes)
     if has_frozen and not guards.steps.shared.traits.is_predictable:
         return f"a frozen node or a move uses {unpredictable_use(guards.steps.shared.scan)}"
-    if classes is None:
-        return next(set_warnings(network, wording=causes), None)
-    if place := class_change(classes):  # only a snapshot reports the change
+    if classes is not None and (place := class_change(classes)):  # only a snapshot reports that
         return f"a node may change its class in the function at {place}"
-    if is_cleared:
-        return None
-    initial = [state.restore() for each in classes.initial_states for state in each.values()]
-    # `CallWatch` controls set order in the loops of class nodes, but not in `pop` or other code.
-    unsettled = None if has_frozen else ()
-    scan = classes.guards.shared.scan
-    unseen = set_warnings(
-        network, initial, scan, keeps_sets=True, unsettled=unsettled, wording=causes
-    )
-    return next(unseen, None)
-
-
-def causes(places: holes.Places, unreadable: holes.Unreadable) -> Iterator[CodedWarning]:
-    """Return a warning for each kind of place where the checker cannot control a set's order.
-
-    Each warning only names the cause. It omits the usual consequence and advice, which may be wrong
-    under the guards.
-    """
-    worded = {kind.reworded(CAUSES[kind]): at for kind, at in places.items() if at}
-    return holes.describe(worded, unreadable)
+    # A live node has other sets than a check gives it, so a failure might not replay.
+    everyone = [*guards.in_use(), *([classes.guards] if classes else [])]
+    holes = (hole for each in everyone for hole in each.order_holes())
+    return next((CAUSES[hole.code] for hole in holes if hole.code in CAUSES), None)
 
 
 def class_change(classes: ClassNodes) -> str | None:

@@ -60,9 +60,7 @@ class QuickWire(Wire):
         if is_record(message) and id(message) not in self.references.constants:
             # The record is immutable. Copy it anyway, or `is` would reveal that it is shared.
             return tuple.__new__(type(message), tuple.__iter__(message))
-        # Always wrap sets in views that report every use, since the source does not show which
-        # messages hold a set. A plain set would hide `pop`, `dict.fromkeys` and `list`.
-        return super().for_handler(message, CHOICE_SETS)
+        return super().for_handler(message, sets)
 
 
 class LentObjects(LiveObjects):

@@ -19,6 +19,7 @@ from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.model.acyclic import NextHop, acyclic_parts, find_cycle, hops_of, takes_destination
 from roamcheck.model.compiler.predicates.properties import PropertyCaller, hop_listener
 from roamcheck.model.interface import PropertyKind
+from roamcheck.nodes.calls.built_sets import LiveOrders
 from roamcheck.nodes.errors import ModelError
 
 from .properties import Part, WatchedProperty
@@ -35,6 +36,7 @@ class LoopWatch:
         # By node, its next hops: one entry per destination, or a single entry without destinations.
         self.hops: dict[str, list[Hops]] = {}
         self.has_seen_all = True  # false once a node could not be asked
+        self.seen = LiveOrders(repr)
         has_destination = takes_destination(next_hop)
         on_hop = hop_listener(prop.layout, prop.func)  # the property itself may never be called
 
@@ -81,7 +83,8 @@ class LoopWatch:
         with borrower:
             node = borrower.argument(state[name].node)
             try:
-                return self.store({"name": name, "node": node}) is True
+                is_stored = self.seen.run(self.store, {"name": name, "node": node}) is True
+                return is_stored and not self.seen.loops  # the property tries a set's other orders
             except Exception:
                 # Fall back on calling the property, which will report any error. Reading a clock
                 # also raises here. That is useful, since hops that depend on a clock can change

@@ -28,11 +28,10 @@ from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.moments import TIMES
 from roamcheck.nodes.snapshot import PropertyCall, node_class
-from roamcheck.nodes.values.set_order import sample_warning
 from roamcheck.nodes.violation import Violation
 
 from .lending import Borrower
-from .property_orders import deciding_places
+from .property_orders import PropertyOrders
 
 # A part of the state that a property may read: a node's name, or a tuple such as `("links",)`.
 Part = str | tuple[str]
@@ -107,7 +106,7 @@ class WatchedProperty(RunProperty):
         self.has_fitted = not layout.merger
         self.reads_clock = False  # if so, its result may change although no node does
         self.takes_net = "net" in analysis.parameters
-        self.plain_calls = 0  # counted by `try_other_orders`
+        self.orders = PropertyOrders(layout.tapes.rng)
         self.named = {p: p for p in analysis.parameters if p not in self.ranging}
         self.is_guarded = not layout.trusts_properties
         self.borrower = Borrower(layout.objects, analysis, needs_copies=self.is_guarded)
@@ -175,26 +174,20 @@ class WatchedProperty(RunProperty):
             if len(chosen) > 1 and has_repeats(chosen):
                 continue
             if not self.layout.merger or self.fits(state, chosen):
-                with self.borrower:
-                    result = self.evaluate(state, chosen, reads if is_noted else None)
-                if self.takes_net and not self.is_guarded:
-                    self.try_other_orders(state, chosen, holds=result is True)
-                yield chosen, result
+                inputs = state, chosen, reads if is_noted else None
+                if self.is_guarded:
+                    yield chosen, self.evaluate_lent(*inputs)
+                else:
+                    yield chosen, self.orders.result(self.evaluate_lent, *inputs)
             elif self.kind is PropertyKind.LEADS_TO:
                 yield chosen, False
         self.reads = self.reading
 
-    def try_other_orders(self, state: SparseState, chosen: Chosen, holds: bool) -> None:
-        """Warn if the latest call's result depends on the iteration order of a set in `net`."""
-
-        def call() -> bool | str:
-            with self.borrower:
-                return self.evaluate(state, chosen, None)
-
-        self.plain_calls += 1
-        if self.plain_calls.bit_count() == 1:  # retry only calls 1, 2, 4, 8..., to save time
-            for place in sorted(deciding_places(call, holds)):
-                self.layout.guards.properties.warn(sample_warning([place]))
+    def evaluate_lent(
+        self, state: SparseState, chosen: Chosen, reads: set[Part] | None
+    ) -> bool | str:
+        with self.borrower:
+            return self.evaluate(state, chosen, reads)
 
     def fits(self, state: SparseState, chosen: Chosen) -> bool:
         """Return whether the chosen nodes have the annotated classes, now or at the start."""

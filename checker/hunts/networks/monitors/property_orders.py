@@ -1,79 +1,87 @@
-"""Warn if a property's verdict in a random run depends on the order of a set such as `net.links`.
+"""Notice when a property's verdict in a random run depends on the order of a set.
 
-An exhaustive check calls a property with up to 120 orders of a set, and warns if there are more.
-That rule would warn in nearly every random run, since even a triangle's six directed links have 720
-orders. This module instead repeats some calls in a few orders, and warns only if their verdicts
-differ.
+An exhaustive check calls a property in every order of its sets. In a run that would cost more than
+the steps, since even a triangle's six directed links have 720 orders. So a property runs in
+Python's order, and some of its calls are repeated in a few others. If a verdict differs, the run
+starts again under the guards, which judge the property as a check does.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
+from copy import copy
+from functools import cached_property
+from random import Random
 from types import FrameType
-from typing import Any, cast
+from typing import Any
 
-from roamcheck.nodes.analysis.usage import Usage
-from roamcheck.nodes.calls.built_sets import sampled_order, works_for_model
+from roamcheck.checker.core.live.executor import NeedsGuards
+from roamcheck.model.runtime.live import RandomSource
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.values.identity import identity
-from roamcheck.nodes.values.sets import ORDERS, SetOrders, place_of, set_usage
+from roamcheck.nodes.guards.set_slots import heard
+from roamcheck.nodes.values.set_order import Built, Enumeration, Schedule
+from roamcheck.nodes.values.sets import works_for_model
 
+MAX_ORDERS = 24  # of one repetition, besides the rotations
 MAX_ROTATED = 12  # the directed links of four nodes; a larger set is costly, so is only reversed
+# The n-th call that reads a set is repeated with a probability of BUDGET / (n * cost), where n
+# counts up to LAST_RATE. So short runs try nearly every state, and long ones lose little time.
+BUDGET = 64
+LAST_RATE = 512
 
 
-class SampledOrders:
-    """Makes a property iterate over each set in the order `sampled_order(size, number)`.
+class PropertyOrders:
+    """Calls one property during one run. `rng` is the run's, and is only copied."""
 
-    This is much cheaper than a `Schedule`.
-    """
+    def __init__(self, rng: RandomSource) -> None:
+        self.run_rng = rng
+        self.size = 0  # of the largest set that the latest call has read
+        self.calls = 0
+        self.cost = 0  # how many evaluations the latest repetition took
 
-    def __init__(self, number: int) -> None:
-        self.number = number
-        self.places: set[str] = set()
-        self.orders: dict[frozenset[Any], list[Any]] = {}
+    @cached_property
+    def rng(self) -> Random:
+        return Random(copy(self.run_rng).randrange(2**32))
 
-    def iterate(
-        self, source: Any, members: list[Any], caller: FrameType, is_loop: bool
-    ) -> Iterator[Any]:
-        if not works_for_model(caller):
-            return iter(members)
-        if is_loop and set_usage().usage_in(caller, members, is_property=True) is Usage.FREE:
-            return iter(members)
-        self.places.add(place_of(caller))
-        content = frozenset(map(id, members))
-        if content not in self.orders:  # the entry keeps the members alive, so no id is reused
-            members.sort(key=identity)
-            ranks = sampled_order(len(members), self.number)
-            self.orders[content] = [members[rank] for rank in ranks]
-        return iter(self.orders[content])
+    def hear(self, source: Any, frame: FrameType, read: int) -> None:
+        if len(source) > self.size and works_for_model(frame):
+            self.size = len(source)
 
-    def on_derived(self, result: Any, source: Any) -> None:
-        """Do nothing: sets are identified by their members here, not by their origin."""
+    def result(self, call: Callable[..., bool | str], *arguments: Any) -> bool | str:
+        """Return `call(*arguments)`. Raises NeedsGuards if another order has another verdict."""
+        self.size = 0
+        result = heard(self.hear, call, *arguments)
+        if self.size:
+            self.calls += 1
+            price = min(self.calls, LAST_RATE) * (self.cost + self.size)
+            if self.calls.bit_count() == 1 or self.rng.random() * price < BUDGET:
+                self.repeat(lambda: call(*arguments), holds=result is True)
+        return result
 
-    def verdict(self, call: Callable[[], bool | str]) -> bool | None:
-        """Return whether the property holds in these orders, or None if it raises."""
-        outer = ORDERS.set(cast(SetOrders, self))
-        try:
-            return call() is True
-        except RoamcheckError, MemoryError:
-            raise
-        except Exception:
-            return None
-        finally:
-            ORDERS.reset(outer)
+    def repeat(self, call: Callable[[], bool | str], holds: bool) -> None:
+        first = Schedule(separates_equal=True, is_property=True, built=Built.NUMBERS)
+        self.cost = 0
+        for schedule in schedules(first):
+            self.cost += 1
+            if verdict(schedule, call) is not holds:
+                places = sorted(place for place, _, _ in first.loops | schedule.loops)
+                raise NeedsGuards(f"a property depends on a set's order at {', '.join(places[:1])}")
 
 
-def deciding_places(call: Callable[[], bool | str], holds: bool) -> set[str]:
-    """Retry a property with other orders of its sets, to see if its verdict differs from `holds`.
+def schedules(first: Schedule) -> Iterable[Schedule]:
+    """Yield `first`, and then the other orders to try. Run each before taking the next."""
+    yield first
+    if max(first.widths, default=0) > MAX_ROTATED:
+        yield first.variant(is_reversed=True)
+    else:
+        yield from Enumeration(first, MAX_ORDERS)
 
-    If it does, return the code locations that iterate over sets. Otherwise return an empty set.
-    """
-    first = SampledOrders(0)
-    if first.verdict(call) is not holds:
-        return first.places
-    size = max(map(len, first.orders), default=0)
-    others = size if size <= MAX_ROTATED else 1
-    for orders in map(SampledOrders, range(1, others + 1)):
-        if orders.verdict(call) is not holds:
-            return orders.places
-    return set()
+
+def verdict(schedule: Schedule, call: Callable[[], bool | str]) -> bool | None:
+    """Return whether the property holds in these orders, or None if it raises."""
+    try:
+        return schedule.run(call) is True
+    except RoamcheckError, MemoryError:
+        raise
+    except Exception:
+        return None

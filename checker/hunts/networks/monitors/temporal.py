@@ -24,6 +24,7 @@ from roamcheck.nodes.snapshot import PropertyCall
 
 from .lending import Borrower
 from .properties import Chosen, Part, RunProperty, WatchedProperty
+from .property_orders import PropertyOrders
 
 Pair = tuple[Chosen, Chosen]  # the nodes of a trigger, and those of its response
 
@@ -106,12 +107,18 @@ class StepProperty(RunProperty):
         self.function = copy(function)  # a copy, since graphs of all sizes share the original
         self.function.compiler = layout
         self.call_for = cache(self.make_call)
+        self.orders = PropertyOrders(layout.tapes.rng)
         self.borrower = Borrower(layout.objects, function.reads, not layout.trusts_properties)
 
     def holds(self, name: str, before: Any, after: Any) -> bool:
+        if self.layout.trusts_properties:
+            return self.orders.result(self.evaluate, name, before, after) is True
+        return self.evaluate(name, before, after) is True
+
+    def evaluate(self, name: str, before: Any, after: Any) -> bool | str:
         with self.borrower:
             arguments = self.function.arguments(before, self.borrower.argument(after))
-            return self.call_for(name)(arguments) is True
+            return self.call_for(name)(arguments)
 
     @property
     def matches_nodes(self) -> bool:

@@ -1,0 +1,205 @@
+/* Send each read of a set's order to this thread's listener; see nodes/guards/set_slots.py.
+
+A loop calls the slot `tp_iter`. The other functions here read a set's table directly, so each is
+wrapped too. Most wrappers only pass on the set's iterator in place of the set. Without a listener,
+every wrapper just calls the function that it replaces. */
+
+enum { READ_LOOP, READ_POP, READ_TEXT }; /* as `Read` in nodes/analysis/usage.py */
+
+static _Thread_local PyObject *set_listener;
+/* How deeply events were suspended when the listener came. Any deeper, a trace function or the
+checker is at work, and what it reads is no part of the watched call. */
+static _Thread_local int listener_depth;
+
+static getiterfunc plain_iter;
+static reprfunc plain_repr;
+static PyCFunction plain_pop, plain_extend;
+static binaryfunc plain_concat;
+static initproc plain_list_init;
+static vectorcallfunc plain_list;
+static PyCFunctionFast plain_fromkeys;
+static PyCFunctionFastWithKeywords plain_sorted;
+
+/* Install `listener`, which may be None, and return the previous one. */
+static PyObject *swap_set_listener(PyObject *listener) {
+    PyObject *outer = set_listener ? set_listener : Py_NewRef(Py_None);
+    set_listener = listener == Py_None ? NULL : Py_NewRef(listener);
+    listener_depth = PyThreadState_Get()->tracing;
+    return outer;
+}
+
+static PyObject *current_set_listener(void) {
+    return Py_NewRef(set_listener ? set_listener : Py_None);
+}
+
+static int is_heard(PyObject *value) {
+    return set_listener && PyAnySet_Check(value) && PySet_GET_SIZE(value) > 1
+        && PyThreadState_Get()->tracing <= listener_depth;
+}
+
+/* Return an iterator in the order that the listener chooses, or None for the set's own order. */
+static PyObject *chosen_order(PyObject *set, int read) {
+    PyObject *frame = is_heard(set) ? (PyObject *)PyEval_GetFrame() : NULL;
+    if (!frame) Py_RETURN_NONE;
+    PyThreadState *thread = PyThreadState_Get();
+    PyObject *listener = set_listener;
+    set_listener = NULL; /* the listener may read sets itself */
+    PyThreadState_EnterTracing(thread);
+    PyObject *members = PyObject_CallFunction(listener, "OOi", set, frame, read);
+    PyThreadState_LeaveTracing(thread);
+    Py_XSETREF(set_listener, listener);
+    return members;
+}
+
+static PyObject *heard_iter(PyObject *set) {
+    PyObject *members = chosen_order(set, READ_LOOP);
+    return members == Py_None ? plain_iter(set) : members;
+}
+
+static PyObject *heard_pop(PyObject *set, PyObject *unused) {
+    PyObject *members = chosen_order(set, READ_POP);
+    if (!members || members == Py_None) return members ? plain_pop(set, unused) : NULL;
+    PyObject *first = PyObject_CallMethod(members, "__next__", NULL);
+    Py_DECREF(members);
+    if (first && PySet_Discard(set, first) < 0) Py_CLEAR(first);
+    return first;
+}
+
+static PyObject *heard_repr(PyObject *set) {
+    if (!is_heard(set)) return plain_repr(set);
+    int is_nested = Py_ReprEnter(set); /* a member may show its set */
+    if (is_nested) return is_nested < 0 ? NULL : plain_repr(set);
+    PyObject *text = chosen_order(set, READ_TEXT);
+    if (text && text != Py_None) Py_SETREF(text, PySequence_List(text));
+    if (text && text != Py_None) Py_SETREF(text, PyObject_Repr(text));
+    Py_ReprLeave(set);
+    if (!text || text == Py_None) return text ? plain_repr(set) : NULL;
+    Py_SETREF(text, PyUnicode_Substring(text, 1, PyUnicode_GET_LENGTH(text) - 1));
+    if (text && PySet_CheckExact(set)) Py_SETREF(text, PyUnicode_FromFormat("{%U}", text));
+    else if (text) Py_SETREF(text, PyUnicode_FromFormat("%s({%U})", Py_TYPE(set)->tp_name, text));
+    return text;
+}
+
+static PyObject *with_iterator(binaryfunc function, PyObject *list, PyObject *source) {
+    if (!is_heard(source)) return function(list, source);
+    PyObject *members = PyObject_GetIter(source);
+    if (members) Py_SETREF(members, function(list, members));
+    return members;
+}
+
+static PyObject *heard_extend(PyObject *list, PyObject *source) {
+    return with_iterator(plain_extend, list, source);
+}
+
+static PyObject *heard_concat(PyObject *list, PyObject *source) {
+    return with_iterator(plain_concat, list, source);
+}
+
+/* A subclass of `list` is built by this, and `list` itself by `heard_list`. */
+static int heard_list_init(PyObject *list, PyObject *args, PyObject *keywords) {
+    if (PyTuple_GET_SIZE(args) != 1 || !is_heard(PyTuple_GET_ITEM(args, 0)))
+        return plain_list_init(list, args, keywords);
+    PyObject *given = Py_BuildValue("(N)", PyObject_GetIter(PyTuple_GET_ITEM(args, 0)));
+    int status = given ? plain_list_init(list, given, keywords) : -1;
+    Py_XDECREF(given);
+    return status;
+}
+
+static PyObject *heard_list(PyObject *kind, PyObject *const *args, size_t flags, PyObject *names) {
+    if (names || PyVectorcall_NARGS(flags) != 1 || !is_heard(args[0]))
+        return plain_list(kind, args, flags, names);
+    PyObject *members = PyObject_GetIter(args[0]);
+    if (members) Py_SETREF(members, plain_list(kind, &members, 1, NULL));
+    return members;
+}
+
+static PyObject *heard_fromkeys(PyObject *kind, PyObject *const *args, Py_ssize_t count) {
+    if (count < 1 || count > 2 || !is_heard(args[0])) return plain_fromkeys(kind, args, count);
+    PyObject *given[2] = {PyObject_GetIter(args[0]), args[count - 1]};
+    if (given[0]) Py_SETREF(given[0], plain_fromkeys(kind, given, count));
+    return given[0];
+}
+
+/* Return whether a built-in set has only strings or only ints, which sort without ties. */
+static int has_one_sorted_order(PyObject *set) {
+    PyObject *members = PyAnySet_CheckExact(set) ? plain_iter(set) : NULL, *member;
+    if (!members) return PyErr_Clear(), 0;
+    int are_strings = 1, are_ints = 1;
+    while ((are_strings || are_ints) && (member = PyIter_Next(members))) {
+        are_strings &= PyUnicode_CheckExact(member);
+        are_ints &= PyLong_CheckExact(member);
+        Py_DECREF(member);
+    }
+    Py_DECREF(members);
+    return are_strings || are_ints;
+}
+
+static PyObject *heard_sorted(PyObject *module, PyObject *const *args, Py_ssize_t count, PyObject *names) {
+    Py_ssize_t keywords = names ? PyTuple_GET_SIZE(names) : 0; /* `key` and `reverse` */
+    if (count != 1 || keywords > 2 || !is_heard(args[0]) || (!keywords && has_one_sorted_order(args[0])))
+        return plain_sorted(module, args, count, names);
+    PyObject *given[3] = {PyObject_GetIter(args[0])};
+    memcpy(given + 1, args + 1, keywords * sizeof(PyObject *));
+    if (given[0]) Py_SETREF(given[0], plain_sorted(module, given, 1, names));
+    return given[0];
+}
+
+/* Replace the C function of a method, if it has this calling convention. Return the old one. */
+static void *wrap_method(PyMethodDef *each, const char *name, int flags, void *wrapper) {
+    while (each->ml_name && strcmp(each->ml_name, name)) each++;
+    if (!each->ml_name || (each->ml_flags & ~METH_CLASS) != flags) return NULL;
+    void *plain = (void *)each->ml_meth;
+    each->ml_meth = (PyCFunction)wrapper;
+    return plain;
+}
+
+/* `s.__iter__()` calls the function in this descriptor, and a new subclass copies it from there. */
+static int wrap_descriptor(PyTypeObject *kind, const char *name, void *wrapper) {
+    PyObject *descriptor = PyObject_GetAttrString((PyObject *)kind, name);
+    int is_slot = descriptor && Py_IS_TYPE(descriptor, &PyWrapperDescr_Type);
+    if (is_slot) ((PyWrapperDescrObject *)descriptor)->d_wrapped = wrapper;
+    Py_XDECREF(descriptor);
+    PyErr_Clear();
+    return is_slot;
+}
+
+/* Wrap the slots of an existing class of sets or lists, which has its own copies of them. */
+static void wrap_slots(PyObject *class) {
+    PyTypeObject *kind = (PyTypeObject *)class;
+    if (kind->tp_iter == plain_iter) kind->tp_iter = heard_iter;
+    if (kind->tp_repr == plain_repr) kind->tp_repr = heard_repr;
+    if (kind->tp_init == plain_list_init) kind->tp_init = heard_list_init;
+    if (kind->tp_as_sequence && kind->tp_as_sequence->sq_inplace_concat == plain_concat)
+        kind->tp_as_sequence->sq_inplace_concat = heard_concat;
+    if (kind->tp_as_number && kind->tp_as_number->nb_inplace_add == plain_concat)
+        kind->tp_as_number->nb_inplace_add = heard_concat;
+}
+
+static PyObject *plain_set_iterator(PyObject *set) {
+    if (!PyAnySet_Check(set)) return PyErr_Format(PyExc_TypeError, "expected a set, got %T", set);
+    return (plain_iter ? plain_iter : PySet_Type.tp_iter)(set);
+}
+
+/* Wrap all but the slots, for good. Return whether this Python has every expected function. */
+static int wrap_set_reads(PyMethodDef *sorted) {
+    static int is_wrapped;
+    if (plain_iter || !sorted || !PyList_Type.tp_vectorcall) return is_wrapped;
+    plain_iter = PySet_Type.tp_iter;
+    plain_repr = PySet_Type.tp_repr;
+    plain_concat = PyList_Type.tp_as_sequence->sq_inplace_concat;
+    plain_list_init = PyList_Type.tp_init;
+    plain_list = PyList_Type.tp_vectorcall;
+    PyList_Type.tp_vectorcall = heard_list;
+    return is_wrapped =
+        (plain_sorted = wrap_method(sorted, "sorted", METH_FASTCALL | METH_KEYWORDS, heard_sorted))
+        && (plain_pop = wrap_method(PySet_Type.tp_methods, "pop", METH_NOARGS, heard_pop))
+        && (plain_extend = wrap_method(PyList_Type.tp_methods, "extend", METH_O, heard_extend))
+        && (plain_fromkeys = wrap_method(PyDict_Type.tp_methods, "fromkeys", METH_FASTCALL, heard_fromkeys))
+        && plain_fromkeys == wrap_method(PyFrozenDict_Type.tp_methods, "fromkeys", METH_FASTCALL, heard_fromkeys)
+        && wrap_descriptor(&PySet_Type, "__iter__", heard_iter)
+        && wrap_descriptor(&PySet_Type, "__repr__", heard_repr)
+        && wrap_descriptor(&PyFrozenSet_Type, "__iter__", heard_iter)
+        && wrap_descriptor(&PyFrozenSet_Type, "__repr__", heard_repr)
+        && wrap_descriptor(&PyList_Type, "__iadd__", heard_concat)
+        && wrap_descriptor(&PyList_Type, "__init__", heard_list_init);
+}

@@ -7,7 +7,8 @@ import sys
 import pytest
 from hypothesis import settings
 
-from roamcheck.nodes.recording import is_own_tracer
+from roamcheck.nodes.support import observer
+from roamcheck.nodes.support.tracers import is_own_tracer
 from support.durations import report_durations
 from support.libraries import mark_library_rows
 from support.outside import find_program
@@ -86,6 +87,9 @@ def no_leaked_tracer():
     if is_own_tracer(leaked := sys.gettrace()):
         sys.settrace(previous)
         pytest.fail(f"the test left {leaked!r} installed")
+    if watchers := observer.THREAD.watchers:
+        observer.THREAD.watchers = ()
+        pytest.fail(f"the test left {watchers!r} subscribed")
 
 
 @pytest.fixture(params=["reference", "memoized", "compiled"])

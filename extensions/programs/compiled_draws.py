@@ -37,6 +37,7 @@ from roamcheck.nodes.guards.barrier import find_caller
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.inspection import is_module
+from roamcheck.nodes.support.tracers import Tracing
 from roamcheck.nodes.values.identity import SCALARS
 
 from .runtime.frames import function_name, is_program_code, module_of
@@ -193,12 +194,8 @@ def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
             visited.add(site)
             found.extend([library_entry(kind, frame), compiled_function(kind, frame, function)])
 
-    previous = sys.getprofile()
-    sys.setprofile(watch)
-    try:
+    with Tracing(watch, is_profile=True):
         run()
-    finally:
-        sys.setprofile(previous if callable(previous) else None)
     suspects: dict[str, Suspect] = {}
     for suspect in filter(None, found):
         with suppress(ModelError):  # skip what cannot be stubbed, such as an immutable class

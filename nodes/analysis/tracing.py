@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
+
+from roamcheck.nodes.support.tracers import Tracing
 
 
 @contextmanager
 def started_frames() -> Iterator[list[FrameType]]:
     """Yield a list that receives the frame of each Python call within the block."""
     frames: list[FrameType] = []
-    previous = sys.gettrace()
-    sys.settrace(lambda frame, event, argument: frames.append(frame))
-    try:
+    with Tracing(lambda frame, event, argument: frames.append(frame)):
         yield frames
-    finally:
-        sys.settrace(previous)

@@ -15,6 +15,7 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
+from roamcheck.nodes.support import observer
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
@@ -63,6 +64,7 @@ SOCKET_METHODS = {"bind", "connect", "connect_ex", "_accept", "send", "sendall",
 SUSPECT_NAMES = frozenset[str]().union(
     *FUNCTIONS.values(), RANDOM_METHODS, DATE_METHODS, FILE_METHODS, SOCKET_METHODS
 )
+observer.C_NAMES.update(SUSPECT_NAMES)
 
 
 def external_name(function: Any) -> str | None:

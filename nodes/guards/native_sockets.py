@@ -27,9 +27,10 @@ from ctypes import CFUNCTYPE, c_int, c_long
 from functools import cache
 from itertools import cycle
 from types import FrameType
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import is_user_path, library_root, short_path
+from roamcheck.nodes.support.tracers import raise_on_return
 
 from .linkage import (
     LIBC,
@@ -290,13 +291,3 @@ def leads_outside(descriptor: int) -> bool:
         if size.value > ctypes.sizeof(ctypes.c_ushort):
             return True
     return False
-
-
-def raise_on_return(frame: FrameType, error: BaseException) -> None:
-    """Raise `error` in a frame that is calling C code, as soon as that frame goes on."""
-
-    def trace(*_: object) -> NoReturn:
-        raise error  # this also ends the tracing
-
-    frame.f_trace = trace
-    sys.settrace(lambda *_: None)

@@ -33,6 +33,7 @@ from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.errors import RebuildModel, RoamcheckError, UsageError
 from roamcheck.nodes.guards.barrier import THIS_THREAD
+from roamcheck.nodes.support.tracers import Tracing
 
 from .lockstep import NO_CLAIMS, Inconclusive
 from .network_lockstep import NetworkLockstep
@@ -236,7 +237,7 @@ def at_terminal(stdout: IO[str]) -> Iterator[None]:
             THIS_THREAD.program_rule = rule
 
     with ExitStack() as undo, untimed_calls(), output_shown():
-        undo.callback(sys.settrace, sys.gettrace())
+        undo.enter_context(Tracing(sys.gettrace()))
         undo.callback(setattr, builtins, "input", builtins.input)
         builtins.input = read_line
         yield

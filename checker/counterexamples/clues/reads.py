@@ -7,7 +7,6 @@ under `sys.settrace`.
 from __future__ import annotations
 
 import ast
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from types import FrameType
@@ -17,6 +16,7 @@ from roamcheck.checker.counterexamples.traces.reasons import false_predicates
 from roamcheck.model.interface import PropertyKind, State
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.tracers import Tracing
 
 from .investigation import Investigation
 from .source import Scope, header, span_of
@@ -124,17 +124,13 @@ def property_reads(case: Investigation) -> list[Read]:
     for predicate, state in found:
         watch = ReadWatch(case, state)
         if case.can_rerun:
-            previous = sys.gettrace()
-            sys.settrace(watch)
             values = tuple(state[slot] for slot in predicate.reads)
             reasons: Sequence[str] = ()
-            try:
+            with Tracing(watch):
                 if predicate.explain:  # calls the property on copies, without caches and guards
                     reasons = predicate.explain(values, lambda reason, _: reason.text, True)
                 else:
                     predicate.check(values)
-            finally:
-                sys.settrace(previous)
             if len(reasons) == 1 and prop.kind is not PropertyKind.EVERY_STATE:
                 watch.forget_other_conjuncts(reasons[0])
         count = None if prop.kind is PropertyKind.EVERY_STATE else 1

@@ -11,7 +11,6 @@ run repeats each step by its message, timer or choices, and is given up where it
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache, cached_property
@@ -27,6 +26,7 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.steps import action_of
 from roamcheck.model.interface import Disabled, Model, Property, PropertyKind, State, StepKey, fire
 from roamcheck.nodes.errors import Interruption
+from roamcheck.nodes.support.tracers import Tracing
 from roamcheck.nodes.values.identity import ExactTuple, is_same
 
 from .investigation import Investigation
@@ -115,15 +115,12 @@ class Replica:
     @contextmanager
     def limited(self) -> Iterator[None]:
         """Limit the lines that user code runs in the block. Turn any failure into Inconclusive."""
-        previous = sys.gettrace()
         try:
-            with self.case.trace.system.imports():  # so that a forbidden call ends only this run
-                sys.settrace(self.count_lines)
+            # `imports` raises the barrier, so that a forbidden call ends only this run.
+            with self.case.trace.system.imports(), Tracing(self.count_lines):
                 yield
         except (Exception, EndlessStep) as error:
             raise Inconclusive from error
-        finally:
-            sys.settrace(previous)
 
     def count_lines(self, frame: FrameType, event: str, argument: Any) -> Any:
         if event == "call" and self.case.source_of(frame) is None:

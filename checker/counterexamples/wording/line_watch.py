@@ -13,7 +13,6 @@ during a search.
 
 from __future__ import annotations
 
-import sys
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -23,6 +22,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.support.inspection import contents_of, is_a, tuple_fields
+from roamcheck.nodes.support.tracers import Tracing
 from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .changes import SourceLine
@@ -58,16 +58,15 @@ class LineWatch:
 
     @contextmanager
     def watching(self) -> Iterator[None]:
-        previous = sys.gettrace()
-        sys.settrace(self.enter)
+        tracing = Tracing(self.enter)
         try:
-            yield
+            with tracing:
+                yield
         finally:
             # If the watch ended early, as after a stack overflow or under a debugger, later changes
             # were missed. Report none then.
-            if sys.gettrace() != self.enter or self.budget <= 0:
+            if tracing.was_removed or self.budget <= 0:
                 self.changes.clear()
-            sys.settrace(previous)
 
     def enter(self, frame: FrameType, event: str, argument: Any) -> Any:
         return self.follow(frame, event, argument) if self.is_watched(frame) else None

@@ -20,6 +20,7 @@ from io import StringIO
 from itertools import pairwise
 from math import inf
 from time import thread_time
+from types import FrameType
 from typing import Any, NamedTuple
 from weakref import WeakSet
 
@@ -38,6 +39,7 @@ from roamcheck.nodes.support.inspection import (
     is_dataclass_type,
     stored_attribute,
 )
+from roamcheck.nodes.support.tracers import Tracing, is_leaving
 from roamcheck.nodes.values.identity import SCALARS
 
 from .paths import prefixes
@@ -66,24 +68,22 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
         return None
     deadline = inf if type(value) in SCALARS else thread_time() + MAX_REPR_SECONDS
 
-    def watch(*_: Any) -> Any:
-        if thread_time() > deadline:
+    def watch(frame: FrameType, *_: Any) -> Any:
+        if thread_time() > deadline and not is_leaving(frame):
             raise TooSlow
         return watch
 
-    previous = sys.gettrace()
     was_collecting = gc.isenabled()
     text = None
     # Discard what the method prints, which would corrupt output such as JSON.
     with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
         try:
             gc.disable()  # a collection of a large heap would be blamed on the method
-            sys.settrace(watch)
-            text = method(value)
+            with Tracing(watch):
+                text = method(value)
         except Exception, SystemExit, TooSlow:  # a bad repr must not lose a counterexample
             pass
         finally:
-            sys.settrace(previous)
             if thread_time() > deadline:
                 SLOW_CLASSES.add(type(value))
             if was_collecting:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import ast
 import re
-import sys
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -21,6 +21,7 @@ from roamcheck.checker.support.text import format_ranges
 from roamcheck.checker.verdicts.failures import is_shown
 from roamcheck.model.interface import State, Step, step_input
 from roamcheck.nodes.analysis.origins import Origin, cell_or_path, origin_of
+from roamcheck.nodes.support.tracers import Tracing
 from roamcheck.spec.protocols import ALGORITHMS
 
 from .instrumentation import SHORT_NAMES, LineRange, source, tags
@@ -125,14 +126,9 @@ def _rerun(step: Step, state: State, tracer: Any) -> None:
     # A step that consumes a message is disabled while its channel is empty.
     if step.footprint.takes is not None and not state[step.footprint.takes]:
         return
-    previous_tracer = sys.gettrace()
-    sys.settrace(tracer)
-    try:
+    # An error is reported when the step is fired, not here.
+    with suppress(Exception), Tracing(tracer):
         step.act(context)
-    except Exception:  # the error is reported when the step is fired, not here
-        pass
-    finally:
-        sys.settrace(previous_tracer)
 
 
 def _make_tracer(visited: dict[SourceLine, None]) -> Any:

@@ -96,7 +96,7 @@ class ConcolicRun:
         self.stop: Stop | None = None
         self.has_sets = False
         self.is_repetition = False  # whether this run repeats a symbolic run on real values
-        self.needs_operands = True  # if False, the tracer only fills `trail`
+        self.needs_operands = True  # if False, the watcher only fills `trail`
         self.trail: list[tuple[CodeType, int]] = []  # the instructions of the model that have run
         # A word that may be a node's name, such as "b" in "via b". It is treated as a name only if
         # the call also compares a text like f"via {sender}".

@@ -211,6 +211,6 @@ def test_ctrl_c_is_not_lost_in_the_trace_function(prove, monkeypatch):
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(SymbolWatch, "trace_call", interrupt)
+    monkeypatch.setattr(SymbolWatch, "on_start", interrupt)
     with pytest.raises(KeyboardInterrupt):
         prove()

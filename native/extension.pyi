@@ -1,6 +1,6 @@
 """The types of extension.pyx and the files that it includes."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 import numpy as np
@@ -70,6 +70,9 @@ class QuickEncoder:
 
 # guards.pxi
 def has_only_serials(encoding: str, serials: set[str]) -> bool: ...
+def may_hold(
+    modules: Iterable[object], addresses: Collection[int], kind: type, /
+) -> list[bool]: ...
 def untraced[T](function: Callable[..., T], *arguments: Any) -> T: ...
 def touched_watches(watches: Iterable[Any], unset: object) -> list[Any]: ...
 

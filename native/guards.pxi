@@ -2,7 +2,7 @@
 # nothing: they pass over what is certainly of no interest, and leave the rest to the Python code.
 
 from cpython.dict cimport PyDict_GetItemWithError, PyDict_Next
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, Py_TYPE
 from cpython.type cimport PyType_Check
 
 cdef extern from *:
@@ -10,6 +10,8 @@ cdef extern from *:
     #define GUARDS_CLASS_DICT(kind) (((PyTypeObject *)(kind))->tp_dict)
     """
     PyObject* class_dict "GUARDS_CLASS_DICT"(object)
+    bint is_plain_module "PyModule_CheckExact"(object)
+    PyObject* module_dict "PyModule_GetDict"(object)
 
 
 # The values of `Shape` in watches.py.
@@ -101,6 +103,30 @@ def untraced(function, *arguments):
         return function(*arguments)
     finally:
         resume_tracing(traced_thread())
+
+
+def may_hold(modules, addresses, placeholder_type):
+    """As in nodes/guards/loaded_modules.py. The answer is True for all but plain modules."""
+    cdef u8[4096] may_be_listed  # by the low bits of an address; a lookup would create an int
+    cdef Py_ssize_t position
+    cdef PyObject* value
+    cdef size_t address
+    cdef bint is_found
+    for position in range(4096):
+        may_be_listed[position] = False
+    for address in addresses:
+        may_be_listed[address // 16 % 4096] = True
+    answers = []
+    for module in modules:
+        is_found = not is_plain_module(module)
+        position = 0
+        while not is_found and PyDict_Next(<object>module_dict(module), &position, NULL, &value):
+            address = <size_t>value
+            is_found = <PyObject*>Py_TYPE(<object>value) == <PyObject*>placeholder_type or (
+                may_be_listed[address // 16 % 4096] and address in addresses
+            )
+        answers.append(is_found)
+    return answers
 
 
 def has_only_serials(str encoding not None, set serials not None):

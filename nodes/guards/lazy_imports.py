@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
+from itertools import compress
 from types import FunctionType, LazyImportType, ModuleType
 from typing import Any
 
@@ -16,8 +17,11 @@ from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.support.inspection import is_a, own_dict
 
+from .loaded_modules import LoadedModules, may_hold
 from .model_values import reachable_values
 from .reachability import resolve_global
+
+user_modules = LoadedModules(lambda module: origin_of(own_dict(module)) is Origin.USER)
 
 
 def resolve_lazy_imports(model: object) -> None:
@@ -26,8 +30,10 @@ def resolve_lazy_imports(model: object) -> None:
     A `Scan` resolves any others as it meets them. That is too late for a module whose top level
     writes a file or fills a registry, as it may under an ordinary import.
     """
-    spaces = [own_dict(module) for module in [*sys.modules.values()]]
-    if not any(origin_of(each) is Origin.USER and has_lazy_imports(each) for each in spaces):
+    modules = user_modules()
+    spaces = [*map(own_dict, modules)]
+    suspects = compress(spaces, may_hold(modules))
+    if not any(map(has_placeholder, suspects)) and not any(map(lazy_submodules, spaces)):
         return
     # The walk reads a function's globals only after it has yielded the function.
     for value, _ in reachable_values(model, needs_imports=False):
@@ -50,8 +56,8 @@ def resolve_named(function: FunctionType) -> None:
                 spaces.append(own_dict(value))
 
 
-def has_lazy_imports(namespace: dict[str, Any]) -> bool:
-    return LazyImportType in map(type, [*namespace.values()]) or bool(lazy_submodules(namespace))
+def has_placeholder(namespace: dict[str, Any]) -> bool:
+    return LazyImportType in map(type, [*namespace.values()])
 
 
 def lazy_submodules(namespace: dict[str, Any]) -> set[str]:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from importlib import import_module
 from inspect import getattr_static, unwrap
+from itertools import compress
 from types import CodeType, FrameType, LazyImportType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -23,6 +24,7 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.inspection import is_module
 
+from .loaded_modules import may_hold
 from .reachability import resolve_global
 
 if TYPE_CHECKING:
@@ -177,7 +179,9 @@ class Stubs:
     def search_new_modules(self) -> None:
         loaded = set(sys.modules)
         excluded = {*sys.stdlib_module_names, "roamcheck"}
-        names = [name for name in loaded - self.searched if top_level(name) not in excluded]
+        new = [*loaded - self.searched]
+        suspects = compress(new, may_hold([*map(sys.modules.get, new)], self.standard))
+        names = [name for name in suspects if top_level(name) not in excluded]
         self.add_aliases(names, self.standard)
         self.searched = loaded
 
@@ -190,7 +194,7 @@ class Stubs:
             namespace = object.__getattribute__(module, "__dict__")  # does not load a lazy module
             if LazyImportType in map(type, [*namespace.values()]):
                 self.resolve_aliases(namespace)
-            if functions.keys().isdisjoint(map(id, [*namespace.values()])):  # true of most modules
+            if functions.keys().isdisjoint(map(id, [*namespace.values()])):
                 continue
             for alias, value in [*namespace.items()]:
                 if id(value) in functions and f"{module_name}.{alias}" not in self.paths:

@@ -13,6 +13,8 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Any, NoReturn, Self
 
+from roamcheck.nodes.errors import UsageError
+
 from . import observer
 from .per_thread import PerThread
 
@@ -65,14 +67,18 @@ def tracer_restored() -> Iterator[None]:
 
     An interrupt or a timeout can arrive even in the `finally` clause that removes a tracer or a
     watcher, which would then keep running in the host's code.
+
+    Raise UsageError if the observer could not watch the block.
     """
     previous = sys.gettrace()
     was_watched = bool(observer.THREAD.watchers)
     try:
         yield
-    except BaseException:
+    except BaseException as error:
         if not was_watched:
             observer.THREAD.watchers = ()
+            if isinstance(error, observer.Unwatchable):
+                raise UsageError(str(error)) from None
         raise
     finally:
         tracer = sys.gettrace()

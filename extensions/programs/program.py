@@ -320,7 +320,7 @@ class Program(Node):
 class OwnProcess:
     """A context in which a program has its own loop, hashes, globals, files and randomness.
 
-    No user code runs while these are swapped in or out. So the profile hook that guards user code
+    No user code runs while these are swapped in or out. So the hook that guards user code
     is paused meanwhile, which halves the time of the swap.
     """
 

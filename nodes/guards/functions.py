@@ -45,7 +45,7 @@ from .watches import GlobalsWatch, Watch, touched
 if native.is_built():
     from roamcheck.native import extension
 
-# How many initial calls run under the profile hook even if the code looks pure. Later calls do so
+# How many initial calls run under the guards' hook even if the code looks pure. Later calls do so
 # at intervals. This catches code that the static scan missed.
 FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
@@ -236,7 +236,7 @@ class FunctionGuards(Guards):
         super().verify(others)
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Yield a warning for what is on trial, and for what the profile hook cannot see."""
+        """Yield a warning for what is on trial, and for what the guards' hook cannot see."""
         yield from self.observed_warnings()
         for place in sorted(self.sampled_sets):
             warning = sample_warning([place])
@@ -248,7 +248,7 @@ class FunctionGuards(Guards):
     def used_library_code(self) -> list[Compiled]:
         """Return the functions of large libraries that have run, or may have answered from a cache.
 
-        Code that can reach a library always runs under the profile hook, so no function is missed.
+        Code that can reach a library always runs under the guards' hook, so no function is missed.
         """
         scanned = self.shared.scan.code
         ran = [scanned[key] for key in self.executed if key in scanned]

@@ -2,8 +2,8 @@
 
 Python's audit events cover most such calls, but not `os._exit`, a write to an open file or an SQL
 statement. Replacing `os._exit` in its module would miss `from os import _exit`, and likewise the
-`write` that a CSV writer has kept. A profile hook would miss every call that comes from C, as from
-`print`.
+`write` that a CSV writer has kept. The guards' hook would miss every call that comes from C, as
+from `print`.
 
 So roamcheck's C extension diverts the C function itself, which all references share. For the same
 reason, a method that is written in Python has its `__code__` replaced.

@@ -202,7 +202,7 @@ class Scan:
             self.sealed_objects[path] = value
         # Nodes restored from a state hold the checker's subclasses of `set`. Treat them as sets.
         if kind not in (list, dict, set) and not (issubclass(kind, set) and is_roamcheck(kind)):
-            # Calls of the `random` module's generator are refused separately, by the profile hook.
+            # Calls of the `random` module's generator are refused separately, by the guards' hook.
             if value is GLOBAL_RANDOM or not has_watchable_state(kind):
                 return
             self.queue.append((path, kind))

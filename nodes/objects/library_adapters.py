@@ -214,7 +214,7 @@ def read_generator(generator: Any) -> Iterable[Any]:
         if part is not frame and part is not code and part is not variables
     ]
     # Drop trailing Nones. The last part is the exception being handled, which changes from absent
-    # to None when any callee, even a profile hook, catches an exception. The position determines
+    # to None when any callee, even a watcher, catches an exception. The position determines
     # the stack's depth, so no information is lost.
     while parts[-1] is None:
         parts.pop()

@@ -138,7 +138,7 @@ class OwnGlobals(SharedState):
         With None, the globals have the import's values. Contexts may nest.
         """
         outer = self.running
-        # Swap with the guards' `sys.setprofile` hook off, since that hook could call `suspended`
+        # Swap with the guards' hook off, since that hook could call `suspended`
         # while a swap is half done.
         unguarded = call if RUNNING.effects is None else RUNNING.effects.unguarded
         unguarded(self.switch_to, program)

@@ -49,7 +49,7 @@ from .sockets.endpoint import REAL_MEMBERS
 if TYPE_CHECKING:
     from roamcheck.nodes.guards.holes import Scope
 
-# The advice to give for each forbidden function, keyed by the name that the profile hook reports.
+# The advice to give for each forbidden function, keyed by the name that the guards' hook reports.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
 WAITING_MODULES = ("queue.", "threading.")  # they read the clock before they block
 

@@ -1,7 +1,7 @@
 """Check cheaply, during random runs, that handlers are pure if static analysis cannot prove it.
 
 One use of `ipaddress`, or an `open` that never runs, is enough to defeat that analysis. An
-exhaustive check then uses the slow guards: it copies the node, runs each call under a profile hook,
+exhaustive check then uses the slow guards: it copies the node, runs each call under their hook,
 and repeats calls to compare their results. Random runs instead call the handler once on the live
 node, with the same hook, and iterate over each set in a random order. `audit` later detects
 nondeterminism by giving a new node the same inputs.

@@ -30,7 +30,7 @@ from .outcomes import PlanOutcome
 from .scrutiny import Scrutiny, SearchCoverage, scrutinized_model
 
 UNREACHED = "nothing fails at the limit or timer at {place}, which is too far to reach"
-UNWATCHED = "no value nears a limit while another trace function keeps the code from being watched"
+UNWATCHED = "no value nears a limit in code that could not be watched, as after a stack overflow"
 
 
 class PlanRunner:

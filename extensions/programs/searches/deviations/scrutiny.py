@@ -1,7 +1,7 @@
 """Check the executions of `check --deviations` closely enough to justify a verdict of `holds`.
 
 The sampler's random runs claim nothing, so they take shortcuts that may miss a failure. Here
-every property is fully evaluated in every state. The profile hook also watches every step, so that
+every property is fully evaluated in every state. The guards' hook also watches every step, so that
 the *guards*, which detect side effects and nondeterminism, know all code that runs.
 
 Two mistakes show only by comparison: a program that behaves differently on the same inputs, and a

@@ -45,7 +45,7 @@ from .watches import GlobalsWatch, Watch, touched
 if native.is_built():
     from roamcheck.native import extension
 
-# How many initial calls run under the profile hook even if the code looks pure. Later calls do so
+# How many initial calls run under the guards' hook even if the code looks pure. Later calls do so
 # at intervals. This catches code that the static scan missed.
 FIRST_SAMPLES = 32
 SAMPLE_INTERVAL = 256
@@ -235,7 +235,7 @@ class FunctionGuards(Guards):
         super().verify(others)
 
     def warnings(self) -> Iterator[CodedWarning]:
-        """Yield a warning for what is on trial, and for what the profile hook cannot see."""
+        """Yield a warning for what is on trial, and for what the guards' hook cannot see."""
         yield from self.observed_warnings()
         yield from sample_warnings(self.sampled_sets, self.unsettled_sets)
         yield from self.order_holes()
